@@ -22,7 +22,11 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     // way.
     ("eunoe-core", &["eunoe-types", "eunoe-merkle", "eunoe-evidence"]),
     ("eunoe-crypto", &["eunoe-types"]),
-    ("eunoe-custody", &["eunoe-types", "eunoe-core", "eunoe-crypto"]),
+    ("eunoe-search", &["eunoe-types", "eunoe-core", "eunoe-crypto"]),
+    (
+        "eunoe-custody",
+        &["eunoe-types", "eunoe-core", "eunoe-crypto", "eunoe-search"],
+    ),
     ("eunoe-store", &["eunoe-types", "eunoe-core"]),
     // Backups are snapshots stored outside the cluster. The backup code handles no keys.
     ("eunoe-backup", &["eunoe-types", "eunoe-core", "eunoe-store"]),
@@ -66,6 +70,8 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "eunoe-custody",
             "eunoe-evidence",
             "eunoe-proto",
+            "eunoe-raft",
+            "eunoe-search",
             "eunoe-types",
         ],
     ),
@@ -231,6 +237,7 @@ const EVERY_LIBRARY: &[&str] = &[
     "eunoe-proto",
     "eunoe-core",
     "eunoe-crypto",
+    "eunoe-search",
     "eunoe-custody",
     "eunoe-store",
     "eunoe-backup",
@@ -298,6 +305,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
         "zeroize",
         &[
             "eunoe-crypto",
+            "eunoe-search",
             "eunoe-vault",
             "eunoe-chat",
             "eunoe-rights",
@@ -391,6 +399,7 @@ pub const PURE: &[&str] = &[
     "eunoe-merkle",
     "eunoe-evidence",
     "eunoe-core",
+    "eunoe-search",
     "eunoe-custody",
 ];
 
@@ -402,9 +411,11 @@ const PURE_MAY_USE: &[&str] = &[
     "percent-encoding",
     "quick_cache",
     "sha2",
+    "smallvec",
     "thiserror",
     "unicode-normalization",
     "unicode-properties",
+    "zeroize",
 ];
 
 /// Libraries that must be pinned exactly, because a version change can alter their behaviour and needs

@@ -18,6 +18,7 @@ const CLOCKLESS: &[&str] = &[
     "crates/evidence",
     "crates/core",
     "crates/crypto",
+    "crates/search",
     "crates/custody",
 ];
 

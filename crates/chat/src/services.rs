@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicBool;
 use eunoe_cluster::config::Limits;
 use eunoe_cluster::config::permits::CallLimits;
 use eunoe_cluster::context::NodeContext;
+use eunoe_custody::ScanCache;
 use tokio::sync::Semaphore;
 
 use crate::call::CallContext;
@@ -92,7 +93,7 @@ impl ChatServices {
         let gate = connect!(PolicyGate[context] { cache: state.rules, unreported: Default::default() });
         let cipher = connect!(Cipher[context, gate]);
         let conversations = connect!(ConversationCache[context] {
-            entries: quick_cache::sync::Cache::new(limits.cached_conversations),
+            entries: ScanCache::new(limits.cached_conversations),
         });
         let ledger = connect!(AccessLedger[context, gate, cipher] { buffer: state.ledger });
         let tails = Arc::new(CallLimiter::new(Kind::Tails, limits.tails));

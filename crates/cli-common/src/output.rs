@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use eunoe_verifier::text::controls_display;
 
 pub use eunoe_verifier::text::{list, printable, printable_lines};
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
@@ -66,6 +66,11 @@ pub fn progress_bar(size_bytes: u64) -> ProgressBar {
         Ok(style) => bar.with_style(style),
         Err(_) => bar,
     }
+}
+
+/// Creates a line of progress that is cleared when it is dropped. It is visible only on a terminal.
+pub fn spinner() -> ProgressBar {
+    ProgressBar::new_spinner().with_finish(ProgressFinish::AndClear)
 }
 
 /// Formats a number with a noun whose plural ends in s.

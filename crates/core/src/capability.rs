@@ -154,6 +154,8 @@ capabilities! {
         ValueJournal,
         /// A breach keeps the highest figures that were reported.
         BreachTotals,
+        /// A replica names the candidates of a search, and a lookup's page token can have a conversation's activity.
+        SearchIndex,
     }
 }
 

@@ -1,6 +1,6 @@
 //! The contract between a state machine and the Raft log that feeds it.
 
-use eunoe_types::{ConversationId, Fault, LogPosition, Seq};
+use eunoe_types::{ConversationId, Fault, Kid, LogPosition, Seq};
 
 use crate::Txn;
 
@@ -24,6 +24,8 @@ pub enum Effect {
     /// The conversation has one new message, which is no private note, and nothing else of it has changed. A
     /// consumer that has seen all earlier changes need not read the state.
     MessageAppended(ConversationId, AppendedRow),
+    /// An attribute of the person with this key was written or deleted. A deletion names no tenant's key.
+    AttributeChanged(Kid, Option<Kid>),
     /// The control group's rules, fences, epoch or members changed. Not emitted for key creation.
     ControlChanged,
     /// Only statuses changed, and no other node must wait for that, as after a consent.

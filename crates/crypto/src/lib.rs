@@ -25,6 +25,7 @@ mod possession;
 mod record;
 mod root;
 mod sealing;
+mod search_key;
 mod secret;
 mod sharing;
 mod tree;
@@ -43,6 +44,7 @@ pub use possession::possession;
 pub use record::{IndexRecord, KeyGeneration, KeyRecord};
 pub use root::RootKey;
 pub use sealing::SealingKey;
+pub use search_key::SearchKey;
 #[cfg(feature = "key-observer")]
 pub use secret::observer::observe_keys;
 pub use secret::{ArenaError, KeyArena, LockedKey, Locking, SecretBytes, SecretKey, wiped_after};

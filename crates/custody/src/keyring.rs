@@ -6,6 +6,7 @@ use std::time::Duration;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, EpochRow};
 use eunoe_crypto::{KeyArena, RootKey};
+use eunoe_search::SearchIndex;
 
 use crate::held::HeldKeys;
 use crate::in_flight::InFlight;
@@ -247,7 +248,10 @@ impl Keyring {
         }
         let next = self.write().next.take();
         let changed = match next.filter(|(root, _)| root.commitment() == epoch.root_commit) {
-            Some((root, _held)) => Some(Unsealed::new(&self.arena, self.limits, view, &epoch, &root)?),
+            Some((root, _held)) => {
+                let next = Unsealed::new(&self.arena, self.limits, view, &epoch, &root)?;
+                Some(next.with_search_index_of(&unsealed))
+            }
             None => None,
         };
         let reconciled = if changed.is_some() {
@@ -267,6 +271,27 @@ impl Keyring {
         if let Some(unsealed) = unsealed {
             unsealed.sweep();
         }
+    }
+
+    /// Calls `read` with the search index if there is one, regardless of the lease.
+    pub fn with_search_index<T>(&self, read: impl FnOnce(&SearchIndex) -> T) -> Option<T> {
+        let unsealed = self.read().unsealed.clone()?;
+        unsealed.search_index().map(read)
+    }
+
+    /// Whether [`former_is_gone`](Self::former_is_gone) waits for [`forget_erased`](Self::forget_erased).
+    pub fn has_stale_search_index(&self) -> bool {
+        let state = self.read();
+        state
+            .unsealed
+            .as_ref()
+            .is_some_and(|keys| keys.has_stale_search_index())
+    }
+
+    /// Wipes from the search index what derives from erased keys. This reads the whole index.
+    pub fn forget_erased(&self, view: &dyn StateView) -> Result<(), KeyringError> {
+        let unsealed = self.read().unsealed.clone();
+        unsealed.map_or(Ok(()), |keys| keys.forget_erased(view))
     }
 
     /// Drops every key. Tasks that already hold a key finish their work with it.

@@ -17,6 +17,7 @@ mod keyring;
 mod lease;
 mod limits;
 mod pages;
+mod scan_cache;
 mod shares;
 mod unsealed;
 mod verify;
@@ -31,6 +32,7 @@ pub use in_flight::RootInFlight;
 pub use keyring::{Keyring, Reconciled};
 pub use lease::{Lease, LeaseClock};
 pub use limits::KeyringLimits;
+pub use scan_cache::{ScanCache, as_scan};
 pub use shares::{
     RefusedShare, ShareCombiner, root_commitments, share_among, share_with_absent, sharing_params,
 };

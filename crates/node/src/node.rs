@@ -24,6 +24,7 @@ use eunoe_cluster::signing::attester::SigningParts;
 use eunoe_cluster::time_sync::keeper;
 use eunoe_core::Machine;
 use eunoe_raft::{Blocking, NodeParts, PeerTransport, RaftConfig, RaftNode};
+use eunoe_rights::search_index::Indexer;
 use eunoe_store::{LogEngine, StateFactory};
 use eunoe_types::{Fault, GroupId};
 use eunoe_vault::ErasableVault;
@@ -100,6 +101,8 @@ pub struct Node {
     pub service_state: ServiceState,
     /// What its services use, once it has them.
     context: Arc<OnceLock<Weak<CallContext>>>,
+    /// Their search index, which answers peers.
+    indexer: Arc<OnceLock<Weak<Indexer>>>,
     backups: BackupHandle,
     control_machine: Arc<dyn Machine>,
     replicas: LocalReplicas,
@@ -159,6 +162,7 @@ impl Node {
             readers,
             service_state,
             context: Arc::default(),
+            indexer: Arc::default(),
             backups,
             rollbacks: parts.rollbacks,
             control_machine: parts.machines.0,
@@ -172,6 +176,7 @@ impl Node {
         Arc::new(Handler {
             shared: Arc::clone(&self.shared),
             backups: self.backups.clone(),
+            indexer: Arc::clone(&self.indexer),
             hub: Arc::clone(&self.service_state.hub),
             ledger: Arc::clone(&self.service_state.ledger),
             rollbacks: Arc::clone(&self.rollbacks),
@@ -318,7 +323,9 @@ impl Node {
         let keys = Keys::new(Arc::clone(&shared.keyring), Arc::clone(&groups), &self.tasks);
         let context = Arc::new(CallContext::new(shared, groups, keys, stopping));
         self.context.get_or_init(|| Arc::downgrade(&context));
-        Ok(Services::start(shared, context, self.service_state.clone()))
+        let services = Services::start(shared, context, self.service_state.clone());
+        self.indexer.get_or_init(|| Arc::downgrade(&services.indexer));
+        Ok(services)
     }
 
     /// Opens the backup destination, if one is configured, once the groups are running.

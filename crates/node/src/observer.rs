@@ -102,6 +102,13 @@ impl StateObserver for Observer {
         }
         if !group.is_control() {
             shared.traffic.count(effects.len());
+            for effect in effects {
+                if let Effect::AttributeChanged(owner, tenant) = *effect {
+                    shared
+                        .keyring
+                        .with_search_index(|index| index.note_attributes(tenant, owner));
+                }
+            }
             // No subscription and no stream exists before the groups run.
             let Ok(groups) = shared.groups() else { return };
             groups.changes.applied(group, effects);
@@ -154,6 +161,9 @@ impl StateObserver for Observer {
             self.reconcile(&shared);
         }
         shared.record_snapshot_install();
+        shared
+            .keyring
+            .with_search_index(|index| index.note_all_attributes());
         self.hub.replaced();
         if let Ok(groups) = shared.groups() {
             groups.changes.replaced(group);

@@ -1,11 +1,12 @@
 //! Handlers for calls from peers.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_chat::chat::{Hub, TypingNotice};
 use eunoe_chat::ledger::buffer::Ledger;
+use eunoe_cluster::api_error::ApiError;
 use eunoe_cluster::backup::parts;
 use eunoe_cluster::backup::setup::BackupHandle;
 use eunoe_cluster::context::NodeContext;
@@ -25,10 +26,12 @@ use eunoe_core::{CLUSTER_VERSION, control};
 use eunoe_crypto::SecretBytes;
 use eunoe_evidence::SignedCheckpoint;
 use eunoe_proto::peer::{
-    DescribeReplicasResponse, FollowRequest, FollowResponse, MeasureUsageRequest, MeasureUsageResponse,
-    QueryRequest, QueryResponse, ReportRollbackRequest, UploadPartRequest, UploadPartResponse,
+    DescribeReplicasResponse, FindCandidatesRequest, FindCandidatesResponse, FollowRequest, FollowResponse,
+    MeasureUsageRequest, MeasureUsageResponse, QueryRequest, QueryResponse, ReportRollbackRequest,
+    UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::{GroupHandle, ProposeError, Turn};
+use eunoe_rights::search_index::Indexer;
 use eunoe_types::{BootId, ConversationId, Fault, GroupId, NodeId};
 use eunoe_vault::Slot;
 use futures::stream::{self, BoxStream, StreamExt as _};
@@ -46,9 +49,20 @@ const ROUND_COMMAND_BYTES_MAX: usize = 64 << 10;
 pub(crate) struct Handler {
     pub(crate) shared: Arc<NodeContext>,
     pub(crate) backups: BackupHandle,
+    pub(crate) indexer: Arc<OnceLock<Weak<Indexer>>>,
     pub(crate) hub: Arc<Hub>,
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) rollbacks: Arc<Rollbacks>,
+}
+
+impl Handler {
+    /// Stops the node if an error has a fault.
+    fn raise(&self, error: &ApiError) {
+        error
+            .fault
+            .iter()
+            .for_each(|fault| self.shared.faults.raise(fault));
+    }
 }
 
 impl TransferSigner for Handler {
@@ -109,19 +123,17 @@ impl ReplicaHandler for Handler {
             .ok()?
     }
 
+    async fn find_candidates(&self, request: FindCandidatesRequest) -> Option<FindCandidatesResponse> {
+        let found = self.indexer.get()?.upgrade()?.serve(request).await;
+        found.inspect_err(|error| self.raise(error)).ok()?
+    }
+
     async fn upload_part(&self, from: NodeId, request: UploadPartRequest) -> Option<UploadPartResponse> {
         let Some(backups) = self.backups.get() else {
             return Some(parts::refusal("has no backup destination, or is starting"));
         };
         let uploaded = backups.upload_part(from, request).await;
-        uploaded
-            .inspect_err(|error| {
-                error
-                    .fault
-                    .iter()
-                    .for_each(|fault| self.shared.faults.raise(fault))
-            })
-            .ok()?
+        uploaded.inspect_err(|error| self.raise(error)).ok()?
     }
 }
 

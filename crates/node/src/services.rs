@@ -19,6 +19,7 @@ use eunoe_rights::desk::DeskService;
 use eunoe_rights::dsar::RequestService;
 use eunoe_rights::erasure::ErasureService;
 use eunoe_rights::rights::RightsService;
+use eunoe_rights::search_index::Indexer;
 use eunoe_rights::services::RightsServices;
 
 /// The services of one node. Clones share them.
@@ -42,6 +43,7 @@ pub struct Services {
     pub requests: Arc<RequestService>,
     /// Recipients, the access ledger, breaches, documents and reports.
     pub accountability: Arc<AccountabilityService>,
+    pub(crate) indexer: Arc<Indexer>,
     ledger: Arc<AccessLedger>,
 }
 
@@ -49,7 +51,7 @@ impl Services {
     /// Creates the services and, except on a recovery holder, starts their background tasks.
     pub(crate) fn start(shared: &NodeContext, context: Arc<CallContext>, state: ServiceState) -> Self {
         let chat = ChatServices::new(context, state, &shared.config.limits);
-        let rights = RightsServices::new(&chat);
+        let rights = RightsServices::new(&chat, &shared.config.limits);
         if !shared.config.recovery {
             rights.start_tasks(shared);
             chat.start_tasks(shared);
@@ -64,6 +66,7 @@ impl Services {
             erasure: rights.erasure,
             requests: rights.requests,
             accountability: rights.accountability,
+            indexer: rights.indexer,
             ledger: chat.ledger,
         }
     }

@@ -10,5 +10,6 @@ pub mod dsar;
 pub mod erasure;
 mod notifier;
 pub mod rights;
+pub mod search_index;
 pub mod services;
 mod value_names;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use eunoe_chat::connect;
 use eunoe_chat::services::ChatServices;
+use eunoe_cluster::config::Limits;
 use eunoe_cluster::context::NodeContext;
 
 use crate::accountability::AccountabilityService;
@@ -13,6 +14,7 @@ use crate::dsar::RequestService;
 use crate::erasure::ErasureService;
 use crate::notifier::Notifier;
 use crate::rights::{RightsService, jobs};
+use crate::search_index::{Indexer, build};
 
 /// The services that depend on the rights of data subjects.
 pub struct RightsServices {
@@ -20,6 +22,8 @@ pub struct RightsServices {
     pub rights: Arc<RightsService>,
     /// The support desk.
     pub desk: Arc<DeskService>,
+    /// The search index.
+    pub indexer: Arc<Indexer>,
     /// Erasures.
     pub erasure: Arc<ErasureService>,
     /// Finding a person, and acting on their request.
@@ -30,7 +34,7 @@ pub struct RightsServices {
 
 impl RightsServices {
     /// Creates the services, without starting their tasks.
-    pub fn new(handles: &ChatServices) -> Self {
+    pub fn new(handles: &ChatServices, limits: &Limits) -> Self {
         let ChatServices {
             context,
             gate,
@@ -48,8 +52,13 @@ impl RightsServices {
         let rights = connect!(RightsService[
             context, gate, cipher, conversations, ledger, transfers, retention, notifier, cascade, chat
         ]);
-        let desk = connect!(DeskService[context, gate, cipher, conversations, ledger, tails, chat] {
+        let indexer = connect!(Indexer[context, gate, cipher] {
+            bytes_max: limits.search_index_bytes,
+            wanted: Arc::default(),
+        });
+        let desk = connect!(DeskService[context, gate, cipher, conversations, ledger, tails, chat, indexer] {
             polls: Default::default(),
+            suspended: Default::default(),
         });
         let erasure = connect!(ErasureService[context, gate, conversations, ledger, notifier, rights]);
         let requests = connect!(RequestService[context, gate, cipher, ledger, rights, desk, erasure]);
@@ -59,6 +68,7 @@ impl RightsServices {
         Self {
             rights,
             desk,
+            indexer,
             erasure,
             requests,
             accountability,
@@ -69,5 +79,6 @@ impl RightsServices {
     pub fn start_tasks(&self, shared: &NodeContext) {
         shared.spawn(jobs::run(&self.rights));
         shared.spawn(index::run(&self.desk));
+        shared.spawn(build::run(&self.indexer));
     }
 }

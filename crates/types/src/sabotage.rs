@@ -57,6 +57,10 @@ pub enum Sabotage {
     OlderReplica,
     /// A group accepts writes for the shards that it has given up.
     WriteToFormerGroup,
+    /// The search index keeps the hashes of words whose keys are erased.
+    KeptInSearchIndex,
+    /// The search index misses the edit of an older message.
+    StaleSearchIndex,
 }
 
 /// Whether `fault` is selected. Always false without the feature.

@@ -7,7 +7,7 @@ use unicode_properties::{GeneralCategory, UnicodeGeneralCategory as _};
 /// Maximum words of a query.
 pub const WORDS_MAX: usize = 16;
 /// A shorter number must be grouped as in the query, or `12` would find `1, 2`.
-const REGROUPED_BYTES_MIN: usize = 4;
+pub const REGROUPED_BYTES_MIN: usize = 4;
 /// Follows each text of a message, so that no phrase or number continues in the next one.
 const TEXT_END: char = '\n';
 
@@ -107,7 +107,7 @@ fn extend_word(c: char, out: &mut String) {
 }
 
 /// Appends the words of a text in lower case and without accents, with one space before and after each.
-fn fold(text: &str, out: &mut String) {
+pub fn fold(text: &str, out: &mut String) {
     push(' ', out);
     if text.is_ascii() {
         text.bytes()
@@ -139,6 +139,11 @@ impl Words {
         (1..=WORDS_MAX)
             .contains(&patterns.len())
             .then_some(Self { patterns })
+    }
+
+    /// Each folded word, with a space before it, and one after it unless it matches any ending.
+    pub fn patterns(&self) -> &[String] {
+        &self.patterns
     }
 
     /// Whether the texts together contain every word. `buffer` is reused between calls, and ends up holding
@@ -275,7 +280,9 @@ mod tests {
     #[test]
     fn no_phrase_or_number_continues_in_the_next_text() {
         for (query, expected) in [("12 34 box", true), ("1234", false), ("12-34", false)] {
-            let found = Words::parse(query).unwrap().match_all(["box 12", "34"], &mut String::new());
+            let found = Words::parse(query)
+                .unwrap()
+                .match_all(["box 12", "34"], &mut String::new());
             assert_eq!(found, expected, "{query}");
         }
     }

@@ -9,7 +9,7 @@ use eunoe_client::accountability_types::{
     Breach, CheckTenantRequest, Finding, GetRecordOfProcessingRequest, ListBreachesRequest,
     RecordOfProcessing,
 };
-use eunoe_client::types::{FindSubjectsRequest, FoundSubject};
+use eunoe_client::types::{FindSubjectsRequest, FindSubjectsResponse, FoundSubject};
 use eunoe_types::Role;
 
 /// Checks the tenant's documents, recipients and deadlines.
@@ -52,15 +52,14 @@ pub async fn list_breaches(client: &Client) -> Result<Vec<Breach>, Failure> {
     Ok(breaches)
 }
 
-/// Adds one page of a search for people to `found`, and returns the token of the next page and the number of
-/// erasures whose data is kept but cannot be searched.
+/// Adds one page of a search for people to `found`, and returns the rest of the response.
 pub async fn find_page(
     client: &Client,
     request: FindSubjectsRequest,
     found: &mut Vec<FoundSubject>,
-) -> Result<(String, u64), Failure> {
-    let page = client.find_subjects(request).await?;
-    for more in page.subjects {
+) -> Result<FindSubjectsResponse, Failure> {
+    let mut page = client.find_subjects(request).await?;
+    for more in std::mem::take(&mut page.subjects) {
         let Some(known) = found.iter_mut().find(|known| known.subject == more.subject) else {
             found.push(more);
             continue;
@@ -83,5 +82,5 @@ pub async fn find_page(
             .chain(more.last_time)
             .max_by_key(millis);
     }
-    Ok((page.next_page_token, page.waiting_erasures))
+    Ok(page)
 }

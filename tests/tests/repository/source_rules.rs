@@ -33,10 +33,14 @@ fn no_service_uses_a_replica_of_a_data_group() {
     };
     let sources = of_this_workspace().into_iter();
     let found = sources.filter(|source| is_service(&source.path) && uses_replica(&source.text));
-    // That task reads nothing. It keeps the replicas current that have subscriptions.
+    // The first reads nothing, and keeps the replicas current that have subscriptions. The second indexes this node's
+    // replicas, and a search asks another node for the others.
     assert_eq!(
         Vec::from_iter(found.map(|source| source.path)),
-        ["crates/chat/src/chat/tail/presence.rs"]
+        [
+            "crates/chat/src/chat/tail/presence.rs",
+            "crates/rights/src/search_index/mod.rs"
+        ]
     );
 }
 

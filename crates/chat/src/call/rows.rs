@@ -34,9 +34,14 @@ impl Rows {
         }
     }
 
+    /// The shard at which the scan continues. `None` at the end.
+    pub fn shard(&self) -> Option<VirtualShard> {
+        self.after.as_ref().map(RecordName::shard).or(self.shard)
+    }
+
     /// Returns the next batch, which may be empty, or `None` after the last.
     pub async fn next(&mut self, groups: &Groups) -> ApiResult<Option<Vec<(RecordName, StoredRecord)>>> {
-        let Some(shard) = self.after.as_ref().map(RecordName::shard).or(self.shard) else {
+        let Some(shard) = self.shard() else {
             return Ok(None);
         };
         tokio::task::yield_now().await;

@@ -289,15 +289,7 @@ impl ChatService {
         let (row, head) = row
             .zip(head)
             .ok_or_else(|| conversation_not_found("conversation"))?;
-        Ok(EncryptedView {
-            id: *id,
-            row,
-            head,
-            participants,
-            is_withheld: false,
-            concealed: Vec::new(),
-            obsolete: Vec::new(),
-        })
+        Ok(EncryptedView::new(*id, row, head, participants))
     }
 
     /// Decrypts a conversation, with as much of what a desk has stored as the viewer may see.

@@ -8,7 +8,7 @@ use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::telemetry::metrics;
 use eunoe_core::data::{KeySetRow, MessageRow, ParticipantKind, ParticipantRow, RevisionState};
 use eunoe_crypto::{ContentKey, EditAad, MessageAad, SecretBytes, open};
-use eunoe_types::{ConversationId, Day, Fault, MessageId, Realm, Seq, TimeMs};
+use eunoe_types::{ConversationId, Day, Fault, Kid, MessageId, Realm, Seq, TimeMs};
 
 use super::Cipher;
 use crate::gate::permitted::Permitted;
@@ -218,6 +218,15 @@ impl Cipher {
         }
         let (refs, _) = content::split_row(encrypted).map_err(|error| self.damaged(id, error.into()))?;
         Ok(self.context.keys.content_key(&refs)?.is_none())
+    }
+
+    /// Returns the keys of a conversation row. One that was purged has none.
+    pub fn row_keys(&self, id: &ConversationId, encrypted: &[u8]) -> ApiResult<Vec<Kid>> {
+        if encrypted.is_empty() {
+            return Ok(Vec::new());
+        }
+        let (refs, _) = content::split_row(encrypted).map_err(|error| self.damaged(id, error.into()))?;
+        Ok(refs.as_slice().iter().map(|key| key.kid).collect())
     }
 
     /// Returns the error for damaged rows of a conversation.

@@ -20,6 +20,12 @@ impl<T> Permitted<T> {
         Self(stored)
     }
 
+    /// For the search index, which serves lookups too and only names candidates. Whatever is returned passes the policy
+    /// check.
+    pub fn for_search_index(stored: T) -> Self {
+        Self(stored)
+    }
+
     /// For a write that rewrites stored content, or compares its request with it. The response must not contain
     /// anything that the request did not.
     pub fn for_write(stored: T) -> Self {

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::record::{self, Collection, RecordName, Written};
 use eunoe_core::{StateView, control};
+use eunoe_custody::ScanCache;
 use eunoe_proto::record::{Settings, Status};
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{Fault, Kid};
@@ -33,7 +34,7 @@ pub struct RuleCache {
     requires_policy: bool,
     rules: Cache<Kid, Arc<Rules>>,
     /// `None` for a key without a status.
-    statuses: Cache<Kid, Option<Arc<CachedStatus>>>,
+    statuses: ScanCache<Kid, Option<Arc<CachedStatus>>>,
 }
 
 impl RuleCache {
@@ -43,7 +44,7 @@ impl RuleCache {
             last_change: Mutex::new(0),
             requires_policy,
             rules: Cache::new(TENANTS),
-            statuses: Cache::new(conversations.saturating_mul(2)),
+            statuses: ScanCache::new(conversations.saturating_mul(2)),
         }
     }
 

@@ -12,7 +12,7 @@ use eunoe_core::data::{
     RecentKeySets,
 };
 use eunoe_crypto::KeyRefs;
-use eunoe_custody::Tenant;
+use eunoe_custody::{ScanCache, Tenant};
 use eunoe_types::{ConversationId, Kid, RetentionClass, TimeMs};
 
 use super::naming::ConversationName;
@@ -168,7 +168,7 @@ pub fn conversation_not_found(field: &'static str) -> ApiError {
 /// Finds conversations, and caches what does not change about them.
 pub struct ConversationCache {
     pub(crate) context: Arc<CallContext>,
-    pub(crate) entries: quick_cache::sync::Cache<ConversationId, Arc<CachedConversation>>,
+    pub(crate) entries: ScanCache<ConversationId, Arc<CachedConversation>>,
 }
 
 impl ConversationCache {
@@ -207,7 +207,7 @@ impl ConversationCache {
         group: DataGroup<'_>,
         ids: impl Iterator<Item = ConversationId>,
     ) -> ApiResult<()> {
-        let missing = Vec::from_iter(ids.filter(|id| !self.entries.contains_key(id)));
+        let missing = Vec::from_iter(ids.filter(|id| self.entries.get(id).is_none()));
         let queries = Vec::from_iter(missing.iter().copied().map(query));
         for (id, rows) in missing.into_iter().zip(group.ask_all(&queries).await?) {
             self.insert(id, rows);

@@ -45,8 +45,11 @@ impl Deref for EncryptedPage {
 /// The rows of a conversation apart from its messages, still encrypted.
 pub struct EncryptedView {
     pub(crate) id: ConversationId,
+    /// What never changes.
     pub row: ConversationRow,
+    /// What each message changes.
     pub head: HeadRow,
+    /// Its participants, by their numbers.
     pub participants: Vec<ParticipantRow>,
     /// Whether the title, the external reference, labels and fields must not be served.
     pub is_withheld: bool,
@@ -54,6 +57,26 @@ pub struct EncryptedView {
     pub concealed: Vec<u32>,
     /// The purposes whose labels and fields must not be served.
     pub(crate) obsolete: Vec<ObsoletePurpose>,
+}
+
+impl EncryptedView {
+    /// Wraps rows of which nothing is withheld yet.
+    pub fn new(
+        id: ConversationId,
+        row: ConversationRow,
+        head: HeadRow,
+        participants: Vec<ParticipantRow>,
+    ) -> Self {
+        Self {
+            id,
+            row,
+            head,
+            participants,
+            is_withheld: false,
+            concealed: Vec::new(),
+            obsolete: Vec::new(),
+        }
+    }
 }
 
 /// A purpose of a conversation, for which stored labels and fields must not be served.

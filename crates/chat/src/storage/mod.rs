@@ -3,7 +3,7 @@
 pub mod attachment;
 pub mod cache;
 pub mod content;
-pub(crate) mod encrypted;
+pub mod encrypted;
 pub mod held;
 pub mod journal;
 pub mod loss;

@@ -26,6 +26,8 @@ pub struct Limits {
     /// Number of recently used conversations whose keys and numbers are cached. A miss costs a few state
     /// lookups.
     pub cached_conversations: usize,
+    /// Memory of the search index. With 0, every search scans.
+    pub search_index_bytes: usize,
     /// Concurrent client connections.
     pub client_connections: usize,
     /// Concurrent client connections from one address; further ones are closed. Behind a proxy that hides
@@ -58,6 +60,7 @@ impl Default for Limits {
             block_cache_bytes: sized.block_cache_bytes,
             memtable_bytes: states.memtables_bytes,
             cached_conversations: sized.conversations,
+            search_index_bytes: sized.search_index_bytes,
             client_connections: sized.connections,
             client_connections_per_address: sized.connections_per_address,
             streams_per_connection: 1_024,
@@ -110,6 +113,7 @@ impl Limits {
             (256..=1 << 20).contains(&self.cached_conversations),
             "limits.cached_conversations",
         )?;
+        between(self.search_index_bytes <= 1 << 40, "limits.search_index_bytes")?;
         between(
             (1..=1 << 20).contains(&self.client_connections),
             "limits.client_connections",
@@ -161,6 +165,9 @@ pub(super) struct LimitsFile {
     /// Number of recently used conversations whose keys and numbers are cached: 256 to 1,048,576. A miss costs
     /// a few state lookups. Default: 16,384 per GiB of memory, as far as the memory-lock limit allows.
     cached_conversations: Option<usize>,
+    /// Memory of the search index, for all tenants that search: up to 1 TiB. What does not fit is scanned, and 0 turns
+    /// the index off. Default: a sixteenth of the memory.
+    search_index_bytes: Option<usize>,
     /// Concurrent client connections: 1 to 1,048,576. Default: 4,096 per GiB of memory, as far as the limit on
     /// open files allows.
     client_connections: Option<usize>,
@@ -213,6 +220,7 @@ impl LimitsFile {
             block_cache_bytes: self.block_cache_bytes.unwrap_or(sized.block_cache_bytes),
             memtable_bytes: self.memtable_bytes.unwrap_or(default.memtable_bytes),
             cached_conversations: self.cached_conversations.unwrap_or(sized.conversations),
+            search_index_bytes: self.search_index_bytes.unwrap_or(sized.search_index_bytes),
             client_connections: self.client_connections.unwrap_or(sized.connections),
             client_connections_per_address: self
                 .client_connections_per_address

@@ -30,6 +30,7 @@ pub(super) struct Machine {
 pub(super) struct Sizes {
     pub(super) block_cache_bytes: usize,
     pub(super) conversations: usize,
+    pub(super) search_index_bytes: usize,
     pub(super) connections: usize,
     pub(super) connections_per_address: usize,
     pub(super) tails: usize,
@@ -77,6 +78,7 @@ impl Machine {
         Sizes {
             block_cache_bytes: size((memory_bytes / 8).max(256 << 20)),
             conversations: size(per_gib(16_384).min(lockable).max(8_192)),
+            search_index_bytes: size(memory_bytes / 16),
             connections: size(connections),
             connections_per_address: size(per_gib(1_024).min(connections / 2)),
             tails: size(per_gib(4_096)),
@@ -132,6 +134,7 @@ mod tests {
         let expected = Sizes {
             block_cache_bytes: 2 << 30,
             conversations: 262_144,
+            search_index_bytes: 1 << 30,
             connections: 65_536,
             connections_per_address: 16_384,
             tails: 65_536,

@@ -186,6 +186,11 @@ async fn destroy_obsolete_shares(
     let is_new = || owes_attestation(shared, epoch.epoch).unwrap_or_default();
     failpoint::reached_if(Failpoint::SwitchApplied, is_new);
     shared.keyring.refuse_before(epoch);
+    if shared.keyring.has_stale_search_index() {
+        let (keyring, control) = (Arc::clone(&shared.keyring), shared.groups()?.control().clone());
+        let forget = move || control.with_view(|view| keyring.forget_erased(view));
+        shared.blocking(forget).await???;
+    }
     // Another epoch may start while this one's keys drain. The caller checks the state again.
     let is_drained = shared.keyring.former_is_gone(epoch);
     failpoint::reached_if(Failpoint::RootWiped, || is_drained && is_new());

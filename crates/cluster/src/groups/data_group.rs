@@ -77,6 +77,11 @@ impl<'a> DataGroup<'a> {
         self.client().routes.local().as_ref().map(run)
     }
 
+    /// Returns this node's own replica if queries go to it. It has applied what every earlier barrier required.
+    pub fn current_replica(self) -> Option<GroupHandle> {
+        self.client().routes.read(|replica| Some(replica.clone()))
+    }
+
     /// Answers a query. It sees at least what every earlier query and barrier on this node saw.
     pub async fn ask<Q: Query>(self, query: Q) -> Result<Q::Answer, QueryError> {
         let (client, shards) = self.clients.resolve(self.shards)?;

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_proto::peer::{
-    DescribeReplicasResponse, FollowRequest, FollowResponse, MeasureUsageRequest, MeasureUsageResponse,
-    QueryRequest, QueryResponse, UploadPartRequest, UploadPartResponse,
+    DescribeReplicasResponse, FindCandidatesRequest, FindCandidatesResponse, FollowRequest, FollowResponse,
+    MeasureUsageRequest, MeasureUsageResponse, QueryRequest, QueryResponse, UploadPartRequest,
+    UploadPartResponse,
 };
 use eunoe_raft::TransportError;
 use eunoe_types::{ConversationId, GroupId, NodeId};
@@ -53,6 +54,14 @@ pub trait ReplicaCalls: Send + Sync + 'static {
         request: MeasureUsageRequest,
     ) -> Result<MeasureUsageResponse, TransportError>;
 
+    /// Asks the search index of `to`. Completes within `timeout`.
+    async fn find_candidates(
+        &self,
+        to: NodeId,
+        request: FindCandidatesRequest,
+        timeout: Duration,
+    ) -> Result<FindCandidatesResponse, TransportError>;
+
     /// Makes `to` upload its replica as a part of a backup set. Completes within `timeout`.
     async fn upload_part(
         &self,
@@ -80,6 +89,9 @@ pub trait ReplicaHandler: Send + Sync + 'static {
 
     /// Adds up some rows of a replica. `None` if this node cannot.
     async fn measure_usage(&self, request: MeasureUsageRequest) -> Option<MeasureUsageResponse>;
+
+    /// Names the candidates of a search. `None` if this node cannot.
+    async fn find_candidates(&self, request: FindCandidatesRequest) -> Option<FindCandidatesResponse>;
 
     /// Uploads a replica for the backup set that `from` has started. `None` if the upload failed.
     async fn upload_part(&self, from: NodeId, request: UploadPartRequest) -> Option<UploadPartResponse>;

@@ -185,6 +185,8 @@ metrics! {
         SERVING = ("eunoe_serving", Kind::Gauge, "1", [], "1 while the node is ready for clients, as reported by `/readyz`");
         KEYS = ("eunoe_keys_in_memory", Kind::Gauge, "1", [], "Keys in locked memory, across all caches");
         BLOCK_CACHE = ("eunoe_block_cache_bytes", Kind::Gauge, "By", [], "Bytes in the block cache shared by the state of all groups; included in resident memory");
+        SEARCH_INDEX = ("eunoe_search_index_bytes", Kind::Gauge, "By", [], "Memory of the search index; near `limits.search_index_bytes`, older conversations are scanned");
+        SEARCH_BUILDING = ("eunoe_search_index_building", Kind::Gauge, "1", [], "1 while the node adds to its search index, and searches scan what it lacks");
         STATE_LOOKUPS = ("eunoe_state_lookups_total", Kind::Counter, "1", [], "Rows looked up by key in RocksDB, across all groups");
         STATE_WRITES = ("eunoe_state_written_rows_total", Kind::Counter, "1", [], "Rows put into or deleted from RocksDB, across all groups");
         ROUNDS = ("eunoe_raft_rounds_total", Kind::Counter, "1", [], "Rounds that this node started; the proposals and read barriers of all groups share each");

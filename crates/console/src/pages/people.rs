@@ -44,11 +44,11 @@ async fn find(
 ) -> Result<(Vec<FoundSubject>, u64), Problem> {
     let (started, mut found) = (Instant::now(), Vec::new());
     loop {
-        let waiting;
-        (request.page_token, waiting) = ask(find_page(client, request.clone(), &mut found)).await?;
+        let page = ask(find_page(client, request.clone(), &mut found)).await?;
+        request.page_token = page.next_page_token;
         if request.page_token.is_empty() || started.elapsed() > SEARCH_TIME || found.len() >= ROWS.into() {
             found.sort_by_key(|it| std::cmp::Reverse((it.by_reference, it.own_messages)));
-            return Ok((found, waiting));
+            return Ok((found, page.waiting_erasures));
         }
     }
 }

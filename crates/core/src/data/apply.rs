@@ -4,7 +4,7 @@
 use eunoe_types::{ConversationId, Fault, Kid, LogPosition, Seq, TimeMs, limits};
 
 use super::command::{CreateConversation, NewParticipant, Operation, decode_command};
-use super::effects::Hints;
+use super::effects::{self, Hints};
 use super::last_head::LastHead;
 use super::purge_row::ClosedConversation;
 use super::query::head;
@@ -76,10 +76,10 @@ impl Machine for DataMachine {
         }
         last.write(txn);
         desk::index::update(txn, &changed)?;
-        Ok(Applied {
-            reply: encode_replies(&replies),
-            effects: hints.into_effects(txn)?,
-        })
+        let mut effects = hints.into_effects(txn)?;
+        effects.extend(operations.iter().flat_map(effects::of_attributes));
+        let reply = encode_replies(&replies);
+        Ok(Applied { reply, effects })
     }
 }
 

@@ -1,10 +1,11 @@
 //! The effects of a data group's command.
 
-use eunoe_types::{ConversationId, DecodeError, Fault, Seq};
+use eunoe_types::{ConversationId, DecodeError, Fault, KeyKind, Seq};
 
 use super::command::Operation;
 use super::reply::Reply;
 use super::row::MessageRow;
+use crate::record::Collection;
 use crate::{AppendedRow, Effect, Txn};
 
 /// The most ciphertext that an effect carries. For a larger message, a read of the state costs little in
@@ -16,6 +17,22 @@ impl AppendedRow {
     pub fn decode(&self) -> Result<MessageRow, DecodeError> {
         MessageRow::decode(&self.encoded)
     }
+}
+
+/// Returns the effects of an operation that may have written attributes.
+pub(super) fn of_attributes<'a>(operation: &'a Operation<'_>) -> impl Iterator<Item = Effect> + 'a {
+    let mut writes = &[][..];
+    if let Operation::WriteRecords(own) = operation.without_version() {
+        writes = own;
+    }
+    let attributes = writes
+        .iter()
+        .filter(|it| it.name.collection == Collection::Attribute);
+    attributes.map(|write| {
+        let mut keys = write.sealed.iter().flat_map(|it| it.refs.as_slice());
+        let tenant = keys.find(|key| key.kind == KeyKind::Tenant);
+        Effect::AttributeChanged(write.name.owner, tenant.map(|key| key.kid))
+    })
 }
 
 /// The conversations that a command changes, each with the message that is its only change, if one is.

@@ -1,10 +1,11 @@
 //! The cached keys of an unsealed node.
 
 mod names;
+mod search;
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 
 use eunoe_core::StateView;
 use eunoe_core::control::{self, EpochRow};
@@ -12,6 +13,7 @@ use eunoe_crypto::{
     ContentKey, IndexRecord, KeyArena, KeyRecord, KeyRefs, LeafName, Levels, Locator, LocatorKey, LockedKey,
     LookupKey, MetaPage, PageId, RootKey, SecretBytes, SecretKey,
 };
+use eunoe_search::SearchIndex;
 use eunoe_types::{ConversationId, Fault, Kid, Realm, TenantId};
 use quick_cache::sync::Cache;
 
@@ -19,7 +21,7 @@ use crate::error::undecryptable;
 use crate::fenced::{FenceChanges, FencedKeySet};
 use crate::held::HeldKeys;
 use crate::pages::{Pages, page_name};
-use crate::{HeldKey, KeyringError, KeyringLimits};
+use crate::{HeldKey, KeyringError, KeyringLimits, ScanCache};
 
 pub use names::Tenant;
 
@@ -47,12 +49,14 @@ pub struct Unsealed {
     root_locator: LocatorKey,
     tenants_max: usize,
     tenants: RwLock<HashMap<TenantId, Arc<Tenant>>>,
-    records: Cache<Kid, Arc<HeldKey>>,
+    records: ScanCache<Kid, Arc<HeldKey>>,
     index: Cache<Locator, Kid>,
-    content_keys: Cache<KeyRefs, Arc<ContentKey>>,
+    content_keys: ScanCache<KeyRefs, Arc<ContentKey>>,
     /// Fenced keys that cached content keys may be derived from. Lookups do not return those content keys.
     unswept: Mutex<Vec<Kid>>,
-    conversations: Cache<ConversationId, Arc<Conversation>>,
+    conversations: ScanCache<ConversationId, Arc<Conversation>>,
+    /// Shared with the keys of the following epochs, and wiped with the last of them.
+    search: Arc<OnceLock<SearchIndex>>,
 }
 
 impl Unsealed {
@@ -84,11 +88,12 @@ impl Unsealed {
             arena,
             tenants_max: limits.tenants,
             tenants: RwLock::default(),
-            records: Cache::new(limits.records),
+            records: ScanCache::new(limits.records),
             index: Cache::new(limits.index_rows),
-            content_keys: Cache::new(limits.content_keys),
+            content_keys: ScanCache::new(limits.content_keys),
             unswept: Mutex::default(),
-            conversations: Cache::new(limits.conversations),
+            conversations: ScanCache::new(limits.conversations),
+            search: Arc::default(),
         })
     }
 
@@ -133,7 +138,7 @@ impl Unsealed {
     }
 
     /// The number of reinstatements that this node has seen.
-    pub(crate) fn reinstatements(&self) -> u64 {
+    pub fn reinstatements(&self) -> u64 {
         self.fences.reinstatements()
     }
 

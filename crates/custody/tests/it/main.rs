@@ -7,6 +7,7 @@ mod keyring;
 mod lease;
 mod models;
 mod returns;
+mod search_index;
 mod secrecy;
 mod shares;
 mod support;

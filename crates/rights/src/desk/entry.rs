@@ -22,6 +22,7 @@ use eunoe_types::{ConversationId, Kid, Seq, TenantId, TimeMs, content_type, limi
 
 use super::DeskService;
 use super::details::NAME_BYTES_MAX;
+use crate::search_index::texts::texts;
 
 /// Characters of a preview.
 const PREVIEW_CHARS: usize = 200;
@@ -90,16 +91,6 @@ impl Inbox {
             filter,
         })
     }
-}
-
-/// Returns the texts of a message that a person reads: its text parts and the names of its attachments.
-pub(crate) fn texts(message: &MessageView) -> impl Iterator<Item = &str> {
-    message.parts.iter().filter_map(|part| match &part.content {
-        MaybeErased::Ok(PartContent::Text(text) | PartContent::Attachment { name: text, .. }) => {
-            Some(text.as_str())
-        }
-        MaybeErased::Ok(PartContent::Data { .. } | PartContent::Quote(_)) | MaybeErased::Erased => None,
-    })
 }
 
 /// Whether a message has readable content, and is neither a reaction nor an event.

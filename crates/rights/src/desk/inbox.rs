@@ -10,8 +10,8 @@ use eunoe_proto::desk::{InboxFilter, ListInboxRequest};
 use eunoe_types::{ConversationId, Kid, TenantId, TimeMs};
 
 use super::DeskService;
+use super::activities::Activities;
 use super::entry::{Inbox, InboxEntry};
-use super::index::Activities;
 
 /// Maximum entries or hits per page.
 pub(super) const PAGE_MAX: usize = 200;

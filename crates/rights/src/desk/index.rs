@@ -1,4 +1,4 @@
-//! Builds the activity index when it is first needed, and reads it across all data groups.
+//! Builds the activity index when it is first needed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,9 +6,9 @@ use std::time::Duration;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::{DataGroup, Groups, QueryError, RemoteError};
 use eunoe_cluster::node_error::NodeError;
-use eunoe_core::data::{self, Activity, ActivityBefore, IndexStatus, Operation};
-use eunoe_core::{ShardMap, ShardRange};
-use eunoe_types::{ConversationId, GroupId, Kid, TimeMs};
+use eunoe_core::ShardMap;
+use eunoe_core::data::{self, IndexStatus, Operation};
+use eunoe_types::{ConversationId, GroupId};
 use futures::future::try_join_all;
 use tokio::time::Instant;
 
@@ -18,8 +18,6 @@ use super::DeskService;
 const BUILD_TIME: Duration = Duration::from_secs(2);
 /// Interval between those rounds.
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
-/// Rows that are read from a group at first, and at most. Most scans end early.
-const BATCH: (usize, usize) = (32, 512);
 
 /// Returns the task with which the control group's leader completes an index. It does not keep the service alive.
 pub(crate) fn run(desk: &Arc<DeskService>) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
@@ -129,78 +127,5 @@ impl DeskService {
             self.context.barrier_of(group).await?;
         }
         Ok(())
-    }
-}
-
-/// The conversations of a tenant or an agent in all groups, newest activity first.
-pub(super) struct Activities {
-    groups: Vec<Batch>,
-    /// The shards of each.
-    shards: Vec<ShardRange>,
-}
-
-/// The query for a group's next batch, unless it has no more, and the rest of the current one.
-type Batch = (Option<ActivityBefore>, Vec<Activity>);
-
-async fn refill((next, batch): &mut Batch, group: DataGroup<'_>) -> ApiResult<()> {
-    if let Some(query @ ActivityBefore { owner, rows, .. }) = next.take_if(|_| batch.is_empty()) {
-        *batch = group.ask(query).await?;
-        *next = batch.get(rows - 1).map(|last| ActivityBefore {
-            owner,
-            before: Some((last.time, last.id)),
-            rows: (2 * rows).min(BATCH.1),
-        });
-        batch.reverse();
-    }
-    Ok(())
-}
-
-impl Activities {
-    pub(super) fn new(groups: &Groups, owners: &[Kid], before: Option<(TimeMs, ConversationId)>) -> Self {
-        let (ranges, rows) = (groups.shards().ranges(), BATCH.0);
-        let batches = owners.iter().flat_map(|&owner| {
-            ranges
-                .iter()
-                .map(move |_| (Some(ActivityBefore { owner, before, rows }), Vec::new()))
-        });
-        Self {
-            groups: batches.collect(),
-            shards: ranges.repeat(owners.len()),
-        }
-    }
-
-    /// Returns the conversations that have been read and not yet returned.
-    pub(super) fn ahead(&self) -> impl Iterator<Item = &Activity> {
-        self.groups.iter().flat_map(|(_, batch)| batch)
-    }
-
-    /// Returns the next conversation without advancing.
-    pub(super) async fn peek(&mut self, groups: &Groups) -> ApiResult<Option<Activity>> {
-        if self
-            .groups
-            .iter()
-            .any(|(next, batch)| next.is_some() && batch.is_empty())
-        {
-            try_join_all(
-                self.groups
-                    .iter_mut()
-                    .zip(&self.shards)
-                    .map(|(own, shards)| refill(own, groups.of_shards(*shards))),
-            )
-            .await?;
-        }
-        Ok(self
-            .groups
-            .iter()
-            .filter_map(|(_, batch)| batch.last().copied())
-            .max())
-    }
-
-    pub(super) async fn next(&mut self, groups: &Groups) -> ApiResult<Option<Activity>> {
-        let next = self.peek(groups).await?;
-        for (_, batch) in &mut self.groups {
-            batch.pop_if(|last| Some(*last) == next);
-        }
-        Ok(next)
     }
 }

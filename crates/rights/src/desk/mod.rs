@@ -1,5 +1,6 @@
 //! What a support desk needs: an inbox, assignment, labels, read markers and search (docs/design/desk.md).
 
+pub(crate) mod activities;
 pub mod changes;
 mod details;
 pub mod entry;
@@ -20,6 +21,8 @@ use eunoe_chat::gate::PolicyGate;
 use eunoe_chat::ledger::AccessLedger;
 use eunoe_chat::storage::cache::ConversationCache;
 
+use crate::search_index::Indexer;
+
 /// The calls of a support desk: inbox, assignment, labels, read markers and search.
 pub struct DeskService {
     pub(crate) context: Arc<CallContext>,
@@ -29,5 +32,7 @@ pub struct DeskService {
     pub(crate) ledger: Arc<AccessLedger>,
     pub(crate) tails: Arc<CallLimiter>,
     pub(crate) chat: Arc<ChatService>,
+    pub(crate) indexer: Arc<Indexer>,
     pub(crate) polls: polls::Polls,
+    pub(crate) suspended: search::SuspendedScans,
 }

@@ -1,7 +1,8 @@
-//! Finds people by their reference or an identifying attribute. It decrypts and compares, and keeps no index, so
-//! nothing can confirm an address once its person's key is destroyed.
+//! Finds people by their reference or an identifying attribute. It decrypts and compares the attributes of the people
+//! whom the search index does not exclude.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::call::rows::Rows;
@@ -13,13 +14,16 @@ use eunoe_chat::wire::required;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::Capability;
 use eunoe_core::control::{self, Stage};
-use eunoe_core::record::{Collection, RecordName};
+use eunoe_core::data::RecordOf;
+use eunoe_core::record::{Collection, RecordName, StoredRecord};
+use eunoe_custody::as_scan;
 use eunoe_proto::rights::{Attribute, FindSubjectsRequest, FindSubjectsResponse, FoundSubject};
-use eunoe_types::{Fault, Kid, TenantId, limits};
+use eunoe_search::{Address, Owners};
+use eunoe_types::{Fault, Kid, TenantId, VirtualShard, limits};
 
 use super::RequestService;
-use super::address::Address;
 use crate::rights::attributes::identifying_ids;
+use crate::search_index::{Question, Sought};
 
 /// Maximum bytes of a query.
 const QUERY_BYTES_MAX: usize = 256;
@@ -30,6 +34,16 @@ pub(super) const PEOPLE: usize = 100;
 
 /// The people who match, by the key of each.
 pub(super) type Found = BTreeMap<Kid, FoundSubject>;
+
+/// One call.
+pub(super) struct Lookup {
+    pub(super) address: Address,
+    /// What the search index is asked.
+    pub(super) question: Question,
+    pub(super) found: Found,
+    /// The number of messages or attributes that were compared.
+    pub(super) compared: u64,
+}
 
 impl RequestService {
     /// Returns a page of the people who match. The ledger has the search when this returns.
@@ -46,14 +60,26 @@ impl RequestService {
             .require(Capability::SubjectRequests)
             .await?;
         let visit = self.ledger.visit(tenant_id, caller, Object::Lookup, "").await?;
-        let (address, mut found) = (Address::parse(&request.query), Found::new());
-        let next_page_token = match request.in_messages {
-            true => Box::pin(self.scan_messages(tenant, &address, &request.page_token, &mut found)).await?,
-            false => {
-                self.scan_attributes(tenant, &address, &request.page_token, &mut found)
-                    .await?
-            }
+        let (query, token) = (request.query.clone(), &request.page_token);
+        let mut lookup = Lookup {
+            address: Address::parse(&query),
+            question: Question {
+                indexer: Arc::clone(&self.desk.indexer),
+                tenant,
+                sought: if request.in_messages {
+                    Sought::Address(query)
+                } else {
+                    Sought::Attribute(query)
+                },
+            },
+            found: Found::new(),
+            compared: 0,
         };
+        let next_page_token = match request.in_messages {
+            true => as_scan(Box::pin(self.scan_messages(&mut lookup, token))).await?,
+            false => as_scan(Box::pin(self.scan_attributes(&mut lookup, token))).await?,
+        };
+        let (mut found, compared) = (lookup.found, lookup.compared);
         if !request.in_messages && request.page_token.is_empty() {
             self.find_reference(tenant_id, &request.query, &mut found).await?;
         }
@@ -83,6 +109,7 @@ impl RequestService {
             subjects,
             next_page_token,
             waiting_erasures: self.waiting_erasures(tenant)?,
+            compared,
         })
     }
 
@@ -144,48 +171,82 @@ impl RequestService {
     }
 
     /// Compares the identifying attributes of a page of people, and returns the token of the next page.
-    async fn scan_attributes(
-        &self,
-        tenant: Kid,
-        address: &Address,
-        token: &str,
-        found: &mut Found,
-    ) -> ApiResult<String> {
-        let groups = &self.context.groups;
+    async fn scan_attributes(&self, lookup: &mut Lookup, token: &str) -> ApiResult<String> {
+        let (groups, tenant) = (&self.context.groups, lookup.question.tenant);
         let (_, owner) = decode_cursor(token, |group, kid| {
             group < data_lists(groups) && kid.len() == size_of::<Kid>()
         })?;
         let ids = identifying_ids(&*self.gate.rules(tenant)?);
         self.context.barrier_of_all().await?;
-        if ids.is_empty() {
-            return Ok(String::new());
-        }
-        let mut rows = Rows::new(tenant, Collection::Attribute);
-        rows.after = Kid::try_from(&owner[..])
-            .ok()
-            .map(|kid| RecordName::new(Collection::Attribute, kid, []));
-        let first = rows.after.as_ref().map(|name| name.owner);
-        while let Some(batch) = rows.next(groups).await? {
-            for (name, row) in batch.into_iter().filter(|(name, _)| ids.contains(&name.id)) {
-                let name = Permitted::for_lookup(name);
-                let stored = self.context.records().open_permitted::<Attribute>(&name, row)?;
-                if let Some(attribute) = stored.map(|it| it.value).filter(|it| address.is(&it.value))
-                    && let Some(entry) = self.entry(name.owner, found)?
-                    && !entry.attributes.contains(&attribute.name)
-                {
-                    entry.attributes.push(attribute.name);
-                }
+        let first = Kid::try_from(&owner[..]).unwrap_or(Owners::start_of(VirtualShard(0)));
+        let (mut next, mut spent) = (Some(first).filter(|_| !ids.is_empty()), 0);
+        while let Some(from) = next {
+            if from != first && (spent >= BUDGET || lookup.found.len() >= PEOPLE) {
+                return Ok(encode_cursor(list_of(groups, from.shard()), &from.0));
             }
-            // The next page repeats the last person, whose rows may continue.
-            let last = rows
-                .after
-                .as_ref()
-                .map(|name| name.owner)
-                .filter(|kid| Some(*kid) != first);
-            if let Some(last) = last.filter(|_| rows.scanned >= BUDGET || found.len() >= PEOPLE) {
-                return Ok(encode_cursor(list_of(groups, last.shard()), &last.0));
+            let group = groups.of_shard(from.shard()).whole();
+            let (people, rest) = lookup.question.people(group, from, PEOPLE).await?;
+            let name = |(kid, id): (&Kid, &Vec<u8>)| {
+                RecordOf(RecordName::new(Collection::Attribute, *kid, id.clone()))
+            };
+            let names = Vec::from_iter(
+                people
+                    .iter()
+                    .flat_map(|kid| ids.iter().map(move |id| name((kid, id)))),
+            );
+            let rows = group.ask_all(&names).await?;
+            spent += rows.len() as u64;
+            for (name, row) in names.into_iter().zip(rows) {
+                row.map_or(Ok(()), |row| self.compare(lookup, name.0, row))?;
             }
+            next = match rest.is_none_or(|rest| rest > from) {
+                true => rest,
+                false => self.scan_people(lookup, (from, &ids), &mut spent).await?,
+            };
         }
         Ok(String::new())
+    }
+
+    /// Compares the attributes of the next people without the index, and returns the key at which to continue.
+    async fn scan_people(
+        &self,
+        lookup: &mut Lookup,
+        (from, ids): (Kid, &[Vec<u8>]),
+        spent: &mut u64,
+    ) -> ApiResult<Option<Kid>> {
+        let mut rows = Rows::new(lookup.question.tenant, Collection::Attribute);
+        rows.after = Some(RecordName::new(Collection::Attribute, from, []));
+        // The last person is repeated, because their rows may continue.
+        let next = |rows: &Rows| {
+            rows.after
+                .as_ref()
+                .map(|it| it.owner)
+                .or(rows.shard().map(Owners::start_of))
+        };
+        while next(&rows) == Some(from)
+            && let Some(batch) = rows.next(&self.context.groups).await?
+        {
+            for (name, row) in batch.into_iter().filter(|(name, _)| ids.contains(&name.id)) {
+                self.compare(lookup, name, row)?;
+            }
+        }
+        *spent += rows.scanned;
+        Ok(next(&rows))
+    }
+
+    fn compare(&self, lookup: &mut Lookup, name: RecordName, row: StoredRecord) -> ApiResult<()> {
+        lookup.compared += 1;
+        let name = Permitted::for_lookup(name);
+        let stored = self.context.records().open_permitted::<Attribute>(&name, row)?;
+        let stored = stored.filter(|it| it.refs.contains(lookup.question.tenant));
+        if let Some(attribute) = stored
+            .map(|it| it.value)
+            .filter(|it| lookup.address.is(&it.value))
+            && let Some(entry) = self.entry(name.owner, &mut lookup.found)?
+            && !entry.attributes.contains(&attribute.name)
+        {
+            entry.attributes.push(attribute.name);
+        }
+        Ok(())
     }
 }

@@ -1,6 +1,5 @@
 //! What answering a data subject's request needs across the other capabilities (docs/design/rights.md#requests).
 
-mod address;
 mod describe;
 mod erase;
 pub mod link;

@@ -50,10 +50,11 @@ impl Desk {
             .take()
             .map(|name| input::conversation_name(Some(name)))
             .transpose()?;
-        let (hits, next_page_token) = self.service.search(&tenant, &caller, name, &body).await?;
+        let page = self.service.search(&tenant, &caller, name, &body).await?;
         Ok(proto::SearchMessagesResponse {
-            hits: hits.into_iter().map(hit).collect(),
-            next_page_token,
+            hits: page.hits.into_iter().map(hit).collect(),
+            next_page_token: page.next_token,
+            reached_time: page.reached.map(convert::timestamp),
         })
     }
 

@@ -7,8 +7,9 @@ use eunoe_cluster::identity::directory::PeerDirectory;
 use eunoe_cluster::identity::peer::PeerIdentity;
 use eunoe_cluster::peer::replica::{Changes, ReplicaCalls, ReplicaHandler};
 use eunoe_proto::peer::{
-    DescribeReplicasRequest, DescribeReplicasResponse, FollowRequest, FollowResponse, MeasureUsageRequest,
-    MeasureUsageResponse, QueryRequest, QueryResponse, UploadPartRequest, UploadPartResponse,
+    DescribeReplicasRequest, DescribeReplicasResponse, FindCandidatesRequest, FindCandidatesResponse,
+    FollowRequest, FollowResponse, MeasureUsageRequest, MeasureUsageResponse, QueryRequest, QueryResponse,
+    UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::TransportError;
 use eunoe_types::{GroupId, NodeId};
@@ -58,6 +59,21 @@ impl ReplicaCalls for PeerClient {
         Ok(within(MEASURE_TIMEOUT, link.client.measure_usage(request))
             .await?
             .into_inner())
+    }
+
+    async fn find_candidates(
+        &self,
+        to: NodeId,
+        request: FindCandidatesRequest,
+        timeout: Duration,
+    ) -> Result<FindCandidatesResponse, TransportError> {
+        let mut link = self.link_to_replica(to, GroupId(request.group))?;
+        let response = within(
+            timeout,
+            link.client.find_candidates(with_timeout(request, timeout)),
+        )
+        .await?;
+        Ok(response.into_inner())
     }
 
     async fn upload_part(
@@ -134,16 +150,17 @@ pub(super) fn serve_changes(
     stream::once(responses).try_flatten().boxed()
 }
 
-/// Uploads a part of a backup set, if the caller may join its group.
-pub(super) async fn serve_upload(
-    handler: &impl ReplicaHandler,
+/// Answers a request about a group, if the caller may join it. `refusal` is the error if `answer` returns nothing.
+pub(super) async fn serve_group<Q, A, F: Future<Output = Option<A>>>(
     directory: &PeerDirectory,
-    request: Request<UploadPartRequest>,
-) -> Result<Response<UploadPartResponse>, Status> {
+    (group, request): (u32, Request<Q>),
+    refusal: &'static str,
+    answer: impl FnOnce(NodeId, Q) -> F,
+) -> Result<Response<A>, Status> {
     let peer = identity(&request)?;
-    authorise_group(directory, &peer, GroupId(request.get_ref().group))?;
-    let response = handler.upload_part(peer.node, request.into_inner()).await;
+    authorise_group(directory, &peer, GroupId(group))?;
+    let response = answer(peer.node, request.into_inner()).await;
     response
         .map(Response::new)
-        .ok_or_else(|| Status::aborted("the upload failed"))
+        .ok_or_else(|| Status::aborted(refusal))
 }

@@ -17,14 +17,14 @@ use eunoe_proto::peer::propose_response::Outcome;
 use eunoe_proto::peer::{
     AwaitAppliedRequest, AwaitAppliedResponse, ChangeGroupRequest, ChangeGroupResponse, CosignRequest,
     CosignResponse, DescribeReplicasRequest, DescribeReplicasResponse, DrainRequest, DrainResponse,
-    EchoRequest, EchoResponse, FlushLedgerRequest, FlushLedgerResponse, FollowRequest, FollowResponse,
-    InstallRootRequest, InstallRootResponse, JudgeNodeRequest, JudgeNodeResponse, MeasureUsageRequest,
-    MeasureUsageResponse, OpenHandOverRequest, OpenHandOverResponse, PingRequest, PingResponse,
-    PossessRequest, PossessResponse, ProposeRequest, ProposeResponse, QueryRequest, QueryResponse,
-    RaftAppendRequest, RaftAppendResponse, RaftCallRequest, RaftCallResponse, RaftSnapshotRequest,
-    RaftSnapshotResponse, RelayTypingRequest, RelayTypingResponse, ReleaseRootRequest, ReleaseRootResponse,
-    RenewLeaseRequest, RenewLeaseResponse, ReportRollbackRequest, ReportRollbackResponse, RetireRequest,
-    RetireResponse, UploadPartRequest, UploadPartResponse,
+    EchoRequest, EchoResponse, FindCandidatesRequest, FindCandidatesResponse, FlushLedgerRequest,
+    FlushLedgerResponse, FollowRequest, FollowResponse, InstallRootRequest, InstallRootResponse,
+    JudgeNodeRequest, JudgeNodeResponse, MeasureUsageRequest, MeasureUsageResponse, OpenHandOverRequest,
+    OpenHandOverResponse, PingRequest, PingResponse, PossessRequest, PossessResponse, ProposeRequest,
+    ProposeResponse, QueryRequest, QueryResponse, RaftAppendRequest, RaftAppendResponse, RaftCallRequest,
+    RaftCallResponse, RaftSnapshotRequest, RaftSnapshotResponse, RelayTypingRequest, RelayTypingResponse,
+    ReleaseRootRequest, ReleaseRootResponse, RenewLeaseRequest, RenewLeaseResponse, ReportRollbackRequest,
+    ReportRollbackResponse, RetireRequest, RetireResponse, UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::CallKind;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
@@ -37,7 +37,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::authorise::{AdmittedOnly, authenticated, authorise_group, identity, recovery_holder, suspended};
 use super::changes::read_change;
-use super::replica::serve_changes;
+use super::replica::{serve_changes, serve_group};
 use super::share_transfers::PendingTransfers;
 use super::{PEER_MESSAGE_BYTES_MAX, ping, status};
 
@@ -188,15 +188,14 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
     }
 
     async fn query(&self, request: Request<QueryRequest>) -> Result<Response<QueryResponse>, Status> {
-        authorise_group(
+        let request = (request.get_ref().group, request);
+        serve_group(
             &self.directory,
-            &identity(&request)?,
-            GroupId(request.get_ref().group),
-        )?;
-        let response = self.handler.query(request.into_inner()).await;
-        response
-            .map(Response::new)
-            .ok_or_else(|| Status::aborted("this node cannot answer the query"))
+            request,
+            "this node cannot answer the query",
+            |_, it| self.handler.query(it),
+        )
+        .await
     }
 
     async fn describe_replicas(
@@ -210,19 +209,39 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         &self,
         request: Request<MeasureUsageRequest>,
     ) -> Result<Response<MeasureUsageResponse>, Status> {
-        let group = GroupId(request.get_ref().group);
-        authorise_group(&self.directory, &identity(&request)?, group)?;
-        let response = self.handler.measure_usage(request.into_inner()).await;
-        response
-            .map(Response::new)
-            .ok_or_else(|| Status::aborted("this node cannot measure the group"))
+        let request = (request.get_ref().group, request);
+        serve_group(
+            &self.directory,
+            request,
+            "this node cannot measure the group",
+            |_, it| self.handler.measure_usage(it),
+        )
+        .await
+    }
+
+    async fn find_candidates(
+        &self,
+        request: Request<FindCandidatesRequest>,
+    ) -> Result<Response<FindCandidatesResponse>, Status> {
+        let request = (request.get_ref().group, request);
+        serve_group(
+            &self.directory,
+            request,
+            "this node cannot search the group",
+            |_, it| self.handler.find_candidates(it),
+        )
+        .await
     }
 
     async fn upload_part(
         &self,
         request: Request<UploadPartRequest>,
     ) -> Result<Response<UploadPartResponse>, Status> {
-        super::replica::serve_upload(&*self.handler, &self.directory, request).await
+        let request = (request.get_ref().group, request);
+        serve_group(&self.directory, request, "the upload failed", |from, it| {
+            self.handler.upload_part(from, it)
+        })
+        .await
     }
 
     type FollowStream = BoxStream<'static, Result<FollowResponse, Status>>;

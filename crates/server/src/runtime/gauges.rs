@@ -72,6 +72,7 @@ pub(super) fn observe_all(core: &Node, log: &SegmentLog, states: Arc<RocksStates
     of_node(shared, &metrics::KEYS, |shared, observed| {
         observed.set(shared.keyring.arena().used() as f64, &[]);
     });
+    observe_search_index(shared);
     observe_residency(shared);
     observe_storage(log, states);
     observe_groups(shared);
@@ -134,6 +135,17 @@ fn observe_backups(shared: &Arc<NodeContext>) {
         {
             observed.set((env::now().0.saturating_sub(since.0) / 1_000) as f64, &[]);
         }
+    });
+}
+
+fn observe_search_index(shared: &Arc<NodeContext>) {
+    of_node(shared, &metrics::SEARCH_INDEX, |shared, observed| {
+        let bytes = shared.keyring.with_search_index(|index| index.bytes());
+        observed.set(bytes.unwrap_or_default() as f64, &[]);
+    });
+    of_node(shared, &metrics::SEARCH_BUILDING, |shared, observed| {
+        let is_building = shared.keyring.with_search_index(|index| index.is_building());
+        observed.set(f64::from(is_building.unwrap_or_default()), &[]);
     });
 }
 

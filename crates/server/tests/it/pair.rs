@@ -19,8 +19,9 @@ use eunoe_core::placement::Policy;
 use eunoe_crypto::SecretBytes;
 use eunoe_evidence::{Attester, Statement};
 use eunoe_proto::peer::{
-    DescribeReplicasResponse, FollowRequest, FollowResponse, MeasureUsageRequest, MeasureUsageResponse,
-    QueryRequest, QueryResponse, ReportRollbackRequest, UploadPartRequest, UploadPartResponse,
+    DescribeReplicasResponse, FindCandidatesRequest, FindCandidatesResponse, FollowRequest, FollowResponse,
+    MeasureUsageRequest, MeasureUsageResponse, QueryRequest, QueryResponse, ReportRollbackRequest,
+    UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::{CallKind, Channel, PeerTransport as _, ServeError, Target, TransportError};
 use eunoe_server::peer::{GrpcTransport, PeerClient, PeerLinks, PeerServer};
@@ -167,6 +168,10 @@ impl ReplicaHandler for Handler {
     }
 
     async fn measure_usage(&self, _: MeasureUsageRequest) -> Option<MeasureUsageResponse> {
+        None
+    }
+
+    async fn find_candidates(&self, _: FindCandidatesRequest) -> Option<FindCandidatesResponse> {
         None
     }
 

@@ -15,8 +15,9 @@ use eunoe_core::Row;
 use eunoe_crypto::SecretBytes;
 use eunoe_node::node::Node;
 use eunoe_proto::peer::{
-    DescribeReplicasResponse, FollowRequest, MeasureUsageRequest, MeasureUsageResponse, QueryRequest,
-    QueryResponse, ReportRollbackRequest, UploadPartRequest, UploadPartResponse,
+    DescribeReplicasResponse, FindCandidatesRequest, FindCandidatesResponse, FollowRequest,
+    MeasureUsageRequest, MeasureUsageResponse, QueryRequest, QueryResponse, ReportRollbackRequest,
+    UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::{CallKind, PeerTransport, Target, TransportError, with_idle_timeout};
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
@@ -181,6 +182,21 @@ impl ReplicaCalls for Links {
     async fn describe_replicas(&self, to: NodeId) -> Result<DescribeReplicasResponse, TransportError> {
         let serve = move |core: Node| boxed(async move { Some(core.handler().describe_replicas()) });
         self.call_node(to, Duration::from_secs(1), None, serve)
+            .await?
+            .ok_or(TransportError::Refused)
+    }
+
+    async fn find_candidates(
+        &self,
+        to: NodeId,
+        request: FindCandidatesRequest,
+        timeout: Duration,
+    ) -> Result<FindCandidatesResponse, TransportError> {
+        let serve = move |core: Node| {
+            let request = request.clone();
+            boxed(async move { core.handler().find_candidates(request).await })
+        };
+        self.call_node(to, timeout, None, serve)
             .await?
             .ok_or(TransportError::Refused)
     }

@@ -4,5 +4,6 @@ mod access;
 mod history;
 mod inbox;
 mod search;
+mod search_index;
 mod ticket;
 mod watch;

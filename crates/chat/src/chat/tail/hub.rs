@@ -233,7 +233,7 @@ impl Hub {
                         }
                     }
                 }
-                Effect::ControlChanged | Effect::StatusesChanged => {}
+                Effect::AttributeChanged(..) | Effect::ControlChanged | Effect::StatusesChanged => {}
             }
         }
     }

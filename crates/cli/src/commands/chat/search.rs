@@ -4,7 +4,7 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use eunoe_cli_common::context::tenant_client;
 use eunoe_cli_common::failure::Failure;
-use eunoe_cli_common::json::insert_text;
+use eunoe_cli_common::json::{insert_text, time_text};
 use eunoe_cli_common::options::{Global, date_or_time, desk_page_size};
 use eunoe_cli_common::output::{self, Output, printable};
 use eunoe_cli_common::reference;
@@ -66,17 +66,24 @@ pub(crate) async fn run(global: &Global, arguments: SearchArgs) -> Result<(), Fa
         ..Default::default()
     };
     let mut left = arguments.limit.unwrap_or(usize::MAX);
+    let spinner = output::spinner();
     while left > 0 {
         request.page_size = desk_page_size(left);
         let page = client.search_messages(request.clone()).await?;
-        for hit in page.hits.iter().take(left) {
-            print(global.output, hit)?;
-        }
+        spinner.suspend(|| {
+            page.hits
+                .iter()
+                .take(left)
+                .try_for_each(|hit| print(global.output, hit))
+        })?;
         left = left.saturating_sub(page.hits.len());
         if page.next_page_token.is_empty() {
             break;
         }
         request.page_token = page.next_page_token;
+        if let Some(time) = &page.reached_time {
+            spinner.set_message(format!("searched back to {}", time_text(Some(time))));
+        }
     }
     Ok(())
 }

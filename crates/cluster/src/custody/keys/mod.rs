@@ -157,6 +157,14 @@ impl Keys {
         Err(KeyringError::StaleRoot.into())
     }
 
+    /// Returns the unsealed keyring, after starting its search index if it has none.
+    pub fn with_search_index(&self) -> ApiResult<Arc<Unsealed>> {
+        if self.unsealed()?.search_index().is_none() {
+            self.lookup(|keys, view| keys.start_search_index(view, &mut SystemEntropy).map(drop))?;
+        }
+        self.unsealed()
+    }
+
     /// Returns a tenant if it already has keys.
     pub fn known_tenant(&self, id: &TenantId) -> ApiResult<Option<Arc<Tenant>>> {
         self.held_or(|keys| keys.held_tenant(id), |keys, view| keys.tenant(view, id))

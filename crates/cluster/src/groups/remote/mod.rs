@@ -13,6 +13,7 @@ use bytes::Bytes;
 use eunoe_core::data::Query;
 use eunoe_core::{ShardRange, control};
 use eunoe_custody::Keyring;
+use eunoe_proto::peer::{FindCandidatesRequest, FindCandidatesResponse};
 use eunoe_raft::{GroupHandle, watch};
 use eunoe_types::{Fault, GroupId, NodeId};
 
@@ -161,6 +162,13 @@ impl RemoteGroup {
         while_held(&self.keyring, answered)
             .await
             .map_err(|_| RemoteError::Sealed)?
+    }
+
+    /// Asks one replica's search index. It prefers the leader, so that the others need not build theirs. `None` if that
+    /// replica does not answer.
+    pub async fn find_candidates(&self, request: FindCandidatesRequest) -> Option<FindCandidatesResponse> {
+        let to = self.reader.replicas.choose(true, &[])?;
+        self.peers.find_candidates(to, request, QUERY_TIMEOUT).await.ok()
     }
 
     pub(super) fn damaged(&self, fault: &Fault) -> QueryError {

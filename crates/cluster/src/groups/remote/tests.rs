@@ -6,8 +6,9 @@ use std::time::Duration;
 use eunoe_core::data::{self, HeadOf};
 use eunoe_core::{Row, ScanRange, StateView};
 use eunoe_proto::peer::{
-    DescribeReplicasResponse, FollowRequest, FollowResponse, MeasureUsageRequest, MeasureUsageResponse,
-    QueryRequest, QueryResponse, UploadPartRequest, UploadPartResponse,
+    DescribeReplicasResponse, FindCandidatesRequest, FindCandidatesResponse, FollowRequest, FollowResponse,
+    MeasureUsageRequest, MeasureUsageResponse, QueryRequest, QueryResponse, UploadPartRequest,
+    UploadPartResponse,
 };
 use eunoe_raft::{ReadError, TransportError};
 use eunoe_types::{ConversationId, Fault, GroupId, NodeId};
@@ -59,6 +60,15 @@ impl ReplicaCalls for Peers {
         _: NodeId,
         _: MeasureUsageRequest,
     ) -> Result<MeasureUsageResponse, TransportError> {
+        Err(TransportError::Refused)
+    }
+
+    async fn find_candidates(
+        &self,
+        _: NodeId,
+        _: FindCandidatesRequest,
+        _: Duration,
+    ) -> Result<FindCandidatesResponse, TransportError> {
         Err(TransportError::Refused)
     }
 

@@ -20,13 +20,17 @@ pub(super) async fn run(global: &Global, query: String, in_messages: bool) -> Re
         },
         Vec::new(),
     );
+    let (spinner, mut compared) = (output::spinner(), 0);
     let waiting = loop {
-        let (token, waiting) = find_page(&client, request.clone(), &mut found).await?;
-        if token.is_empty() {
-            break waiting;
+        let page = find_page(&client, request.clone(), &mut found).await?;
+        if page.next_page_token.is_empty() {
+            break page.waiting_erasures;
         }
-        request.page_token = token;
+        (request.page_token, compared) = (page.next_page_token, compared + page.compared);
+        let noun = if in_messages { "message" } else { "attribute" };
+        spinner.set_message(format!("{} compared", output::counted(compared, noun)));
     };
+    drop(spinner);
     if waiting > 0 {
         let warning =
             format!("the data of waiting erasures is kept, but cannot be searched; there are {waiting}");

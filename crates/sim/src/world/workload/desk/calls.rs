@@ -222,7 +222,9 @@ impl Ticket {
                     purpose: PURPOSE.into(),
                     ..Default::default()
                 };
-                let (hits, _) = Box::pin(services.desk.search(tenant, caller, None, &request)).await?;
+                let hits = Box::pin(services.desk.search(tenant, caller, None, &request))
+                    .await?
+                    .hits;
                 hits.iter().filter(|hit| hit.conversation == self.id).count() as u64
             }
         };

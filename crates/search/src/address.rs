@@ -13,14 +13,17 @@ const PHONE_DIGITS: RangeInclusive<usize> = 7..=15;
 const COUNTRY_DIGITS_MAX: usize = 3;
 
 /// A value in the form in which it is compared.
-pub(super) enum Address {
+pub enum Address {
+    /// An e-mail address.
     Email(Zeroizing<String>),
+    /// A phone number.
     Phone(Phone),
     /// Anything else, such as a customer number.
     Other(Zeroizing<String>),
 }
 
-pub(super) struct Phone {
+/// A phone number without its grouping.
+pub struct Phone {
     digits: Zeroizing<String>,
     has_country: bool,
 }
@@ -54,23 +57,55 @@ impl Phone {
         self.digits == other.digits || adds_country(self, other) || adds_country(other, self)
     }
 
-    /// Other numbers may precede or follow it, so every sequence of the words is tried.
-    fn is_among(&self, run: &str) -> bool {
-        let words = Vec::from_iter(run.split_whitespace());
-        let is_same =
-            |words: &[&str]| Self::parse(&Zeroizing::new(words.concat())).is_some_and(|it| it.is_same(self));
-        // A number that starts with a country's code is that country's, whatever follows.
-        let starts = (0..words.len()).filter(|at| *at == 0 || !words[at - 1].starts_with('+'));
-        starts.into_iter().any(|at| {
-            (1..=*PHONE_DIGITS.end())
-                .filter_map(|count| words.get(at..at + count))
-                .any(is_same)
-        })
+    /// The last digits, which every spelling of the number has.
+    fn term(&self) -> &[u8] {
+        &self.digits.as_bytes()[self.digits.len() - PHONE_DIGITS.start()..]
     }
 }
 
+/// Calls `found` with each phone number that a text may contain, until it returns true.
+fn any_phone(text: &str, mut found: impl FnMut(Phone) -> bool) -> bool {
+    let runs = text.split(|c| !is_in_phone(c));
+    runs.filter(|run| run.len() >= *PHONE_DIGITS.start()).any(|run| {
+        // Other numbers may precede or follow it, so every sequence of the words is tried.
+        let words = Vec::from_iter(run.split_whitespace());
+        // A number that starts with a country's code is that country's, whatever follows.
+        let starts = (0..words.len()).filter(|at| *at == 0 || !words[at - 1].starts_with('+'));
+        starts
+            .flat_map(|at| (1..=*PHONE_DIGITS.end()).map(move |count| at..at + count))
+            .filter_map(|range| Phone::parse(&Zeroizing::new(words.get(range)?.concat())))
+            .any(&mut found)
+    })
+}
+
+/// Returns the words of a text that may be e-mail addresses.
+fn emails(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split(|c| !is_in_email(c)).filter(|word| word.contains('@'));
+    words.map(|word| word.trim_matches(['.', '\'', '-']))
+}
+
+/// Passes on the term of each address that [`Address::is_in`] finds in a text.
+pub(crate) fn terms_in(text: &str, mut add: impl FnMut(&[u8])) {
+    if text.contains('@') {
+        emails(text).for_each(|word| add(Zeroizing::new(reference::folded(word)).as_bytes()));
+    }
+    any_phone(text, |phone| {
+        add(phone.term());
+        false
+    });
+}
+
+/// Passes on the term of each address for which [`Address::is`] accepts a value.
+pub(crate) fn terms_of(value: &str, mut add: impl FnMut(&[u8])) {
+    add(Zeroizing::new(reference::folded(value)).as_bytes());
+    Phone::parse(value.trim())
+        .iter()
+        .for_each(|phone| add(phone.term()));
+}
+
 impl Address {
-    pub(super) fn parse(text: &str) -> Self {
+    /// Recognises the kind of a value.
+    pub fn parse(text: &str) -> Self {
         let folded = Zeroizing::new(reference::folded(text));
         let parts = folded.split_once('@');
         let is_email =
@@ -83,7 +118,7 @@ impl Address {
     }
 
     /// Whether a stored value is this one.
-    pub(super) fn is(&self, value: &str) -> bool {
+    pub fn is(&self, value: &str) -> bool {
         match self {
             Self::Email(own) | Self::Other(own) => *own == Zeroizing::new(reference::folded(value)),
             Self::Phone(own) => Phone::parse(value.trim()).is_some_and(|other| own.is_same(&other)),
@@ -91,17 +126,19 @@ impl Address {
     }
 
     /// Whether a text contains this e-mail address or phone number.
-    pub(super) fn is_in(&self, text: &str) -> bool {
+    pub fn is_in(&self, text: &str) -> bool {
         match self {
-            Self::Email(_) => {
-                let mut words = text.split(|c| !is_in_email(c)).filter(|word| word.contains('@'));
-                words.any(|word| self.is(word.trim_matches(['.', '\'', '-'])))
-            }
-            Self::Phone(own) => {
-                let mut runs = text.split(|c| !is_in_phone(c));
-                runs.any(|run| run.len() >= *PHONE_DIGITS.start() && own.is_among(run))
-            }
+            Self::Email(_) => emails(text).any(|word| self.is(word)),
+            Self::Phone(own) => any_phone(text, |phone| phone.is_same(own)),
             Self::Other(_) => false,
+        }
+    }
+
+    /// What the index has of it.
+    pub(crate) fn term(&self) -> &[u8] {
+        match self {
+            Self::Email(own) | Self::Other(own) => own.as_bytes(),
+            Self::Phone(own) => own.term(),
         }
     }
 }
