@@ -41,6 +41,9 @@ struct Arguments {
     /// Like --moves, and an operator also splits groups. The failpoints are then those of splits
     #[arg(long)]
     splits: bool,
+    /// Run the search workload in every seed, with more steps.
+    #[arg(long)]
+    searches: bool,
     /// Run the model test of rights instead, without faults.
     #[arg(long)]
     model: bool,
@@ -87,6 +90,7 @@ fn run_seed(seed: u64, arguments: &Arguments, options: Options, coverage: &Cover
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let options = Options {
+        searches: arguments.searches,
         safety_ms: arguments.safety_ms,
         keeps_trace: arguments.trace,
         wide: !arguments.narrow,

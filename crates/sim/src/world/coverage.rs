@@ -177,6 +177,14 @@ events! {
     Reopened "a message in a reopened conversation";
     /// An erased conversation was missing from an inbox or a search.
     ErasedFromDesk "an erased conversation left out of an inbox or a search";
+    /// A search with the index returned what a scan does.
+    SearchCompared "a search that equals a scan";
+    /// A node's search index had hashes of a person's words.
+    SearchIndexed "a person's words in a search index";
+    /// A node's search index had none after that person's erasure was DESTROYED.
+    SearchForgot "a search index without an erased person's words";
+    /// The search workload cancelled an erasure.
+    SearchReinstated "a search after a cancelled erasure";
     /// A tail reported an edit or a redaction.
     ChangeReported "a tail that reported an edit or a redaction";
     /// A tail was reset by an erasure.

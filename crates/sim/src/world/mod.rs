@@ -100,6 +100,8 @@ struct World {
     rights: Option<workload::rights::Rights>,
     /// The state of the desk workload, if enabled.
     desk: Option<workload::desk::Desk>,
+    /// The state of the search workload, if enabled.
+    search: Option<workload::search::Searches>,
     /// The state of the checks of moves, if groups move.
     moves: Option<moves::MoveChecks>,
     /// Whether an operator splits groups too.

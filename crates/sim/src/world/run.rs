@@ -27,6 +27,7 @@ use super::workload::desk::Desk;
 use super::workload::ledger::Ledger;
 use super::workload::request::Caller;
 use super::workload::rights::Rights;
+use super::workload::search::Searches;
 use super::{Shape, World, clock, settings};
 use crate::history::{Client, History, Node as RaftMember, Outcome, Reply, Step};
 use crate::oracle::{self, liveness};
@@ -55,6 +56,8 @@ pub struct Options {
     /// Whether attachments, day jumps, rights, the desk, an uncallable node and directed absences may occur.
     /// Regression seeds recorded without them need this off.
     pub wide: bool,
+    /// Whether every seed has the search workload, with more steps.
+    pub searches: bool,
     /// Whether nodes reach every data group through their peers, on streams that break.
     pub remote: bool,
     /// Whether the cluster has up to seven nodes, among which the data groups move.
@@ -77,6 +80,7 @@ impl Default for Options {
             bug: None,
             remote: eunoe_cluster::env::TestSwitches::read(true).remote_groups,
             wide: true,
+            searches: false,
             moves: false,
             splits: false,
             #[cfg(feature = "sabotage")]
@@ -183,6 +187,7 @@ impl World {
             days: days.map(DayJumps::new),
             rights: rights.map(Rights::new),
             desk: has_desk.then(|| Desk::new(optional_rng)),
+            search: (has_desk || options.searches).then(|| Searches::new(seed, options.searches)),
             moves: options.moves.then(Default::default),
             splits: options.splits,
         }
@@ -330,6 +335,7 @@ impl World {
         self.start_retention_client(&stop);
         self.start_rights_clients(&stop);
         self.start_desk_clients(&stop);
+        self.start_search_client(&stop);
         stop
     }
 
@@ -351,12 +357,14 @@ impl World {
         self.run_for(SETTLE);
         violations.extend(self.await_rights());
         violations.extend(self.await_desk());
+        let searcher = self.await_search_client();
         let erased = self.await_erasures();
         if let Some(late) = erased {
             violations.push(late);
         }
         violations.extend(self.await_expiry_and_purge());
         violations.extend(self.await_moves());
+        violations.extend(self.compare_searches(searcher));
         let quiet = self.ledger.now() + 1;
         self.step();
         self.step();

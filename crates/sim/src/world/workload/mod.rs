@@ -10,3 +10,4 @@ mod names;
 pub(crate) mod request;
 mod retention;
 pub(crate) mod rights;
+pub(crate) mod search;

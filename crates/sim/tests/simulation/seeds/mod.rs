@@ -184,6 +184,34 @@ fn guarantees_hold_while_groups_move() {
     assert!(missing.is_empty(), "never happened: {missing:?}\n{coverage}");
 }
 
+fn with_searches() -> Options {
+    Options {
+        searches: true,
+        ..Options::default()
+    }
+}
+
+#[test]
+fn searches_equal_scans_and_the_index_forgets_the_erased() {
+    let coverage = assert_no_violations(1..7, with_searches());
+    let splitting = Options {
+        searches: true,
+        ..with_splits()
+    };
+    coverage.add(&assert_no_violations(1..3, splitting));
+    for event in [
+        Event::SearchCompared,
+        Event::SearchForgot,
+        Event::SearchReinstated,
+        Event::Expired,
+        Event::ProcessKilled,
+        Event::SplitRequested,
+        Event::ReplicaMoved,
+    ] {
+        assert!(coverage.times(event) > 0, "never happened: {event}\n{coverage}");
+    }
+}
+
 fn with_splits() -> Options {
     Options {
         splits: true,

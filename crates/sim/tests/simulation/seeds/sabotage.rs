@@ -117,6 +117,24 @@ fn a_write_to_the_parent_of_a_split_is_found() {
 }
 
 #[test]
+fn hashes_of_an_erased_person_in_the_search_index_are_found() {
+    assert_reported(
+        Sabotage::KeptInSearchIndex,
+        with_searches(),
+        "DESTROYED, but the search index",
+    );
+}
+
+#[test]
+fn an_edit_that_the_search_index_misses_is_found() {
+    assert_reported(
+        Sabotage::StaleSearchIndex,
+        with_searches(),
+        "a search differs from a scan",
+    );
+}
+
+#[test]
 fn a_move_without_a_new_purge_round_is_found() {
     assert_trap_detected(Sabotage::MoveWithoutRound, Trap::UnpurgedGroups, "PURGED, but");
 }
