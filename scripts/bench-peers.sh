@@ -15,6 +15,8 @@ command -v etcd >/dev/null || missing+=(etcd-server)
 # Check for the server, because a machine may have only the client programs.
 [ -n "$(postgres)" ] || missing+=(postgresql)
 command -v redis-server >/dev/null || missing+=(redis-server)
+# The text that is searched.
+[ -e /usr/share/games/fortunes/literature ] && [ -e /usr/share/games/fortunes/people ] || missing+=(fortunes)
 if [ "${#missing[@]}" -gt 0 ]; then
     root=()
     [ "$(id -u)" -eq 0 ] || root=(sudo)

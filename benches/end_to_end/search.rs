@@ -1,5 +1,5 @@
-//! Measures how many short messages a search scans, by seeking a word that only the oldest message contains.
-//! The target is a rate, which depends on the machine, so missing it does not fail the run.
+//! Measures how many short messages a search scans without the search index, by seeking a word that only the oldest
+//! message contains. The target is a rate, which depends on the machine, so missing it does not fail the run.
 
 use std::time::{Duration, Instant};
 
@@ -38,7 +38,7 @@ pub(crate) async fn run(record: &mut Record) -> Outcome<()> {
          | lowest and highest round |\n|--:|--:|--:|--:|--:|--:|--:|",
     );
     for conversations in [LONG_CONVERSATIONS, messages / SHORT] {
-        let node = SingleNode::create("").await;
+        let node = SingleNode::create("search_index_bytes = 0").await;
         let process = node.start().await?;
         figures.push(measure(&process, conversations, messages / conversations).await?);
         record.add("search", figures.clone().into())?;

@@ -20,6 +20,7 @@ mod postgres;
 mod ratios;
 mod redis;
 mod report;
+mod search;
 mod system;
 mod targets;
 mod training;
@@ -58,6 +59,11 @@ async fn main() -> Result<(), Failure> {
     Box::pin(live::with_own_connections(&plan, &mut record)).await?;
     let groups = Box::pin(live::group_costs(&plan, &mut record)).await?;
     let ratios = Box::pin(ratios::run(&plan, &mut record)).await?;
+    if plan.includes(Part::Search) {
+        Box::pin(search::run(&plan, &mut record))
+            .await
+            .map_err(|it| it.to_string())?;
+    }
     let (mut report, mut eunoe) = (Report::default(), None);
     if plan.includes(Part::Calls) {
         let eunoe = eunoe.insert(Eunoe::start(plan.data_groups).await?);

@@ -30,9 +30,10 @@ pub(crate) enum Part {
     Growth,
     Uploads,
     Fences,
+    Search,
 }
 
-const PARTS: [(&str, Part); 8] = [
+const PARTS: [(&str, Part); 9] = [
     ("live", Part::Live),
     ("connections", Part::Connections),
     ("groups", Part::Groups),
@@ -41,6 +42,7 @@ const PARTS: [(&str, Part); 8] = [
     ("growth", Part::Growth),
     ("uploads", Part::Uploads),
     ("fences", Part::Fences),
+    ("search", Part::Search),
 ];
 
 pub(crate) struct Plan {

@@ -143,6 +143,11 @@ impl Cluster {
         self.port
     }
 
+    /// Connects to the primary without TLS.
+    pub(crate) async fn connect(&self) -> Result<Client, Failure> {
+        connect(&self.address).await
+    }
+
     pub(crate) fn pids(&self) -> Vec<u32> {
         self.servers.iter().map(Server::pid).collect()
     }

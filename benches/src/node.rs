@@ -2,7 +2,7 @@
 
 use std::error::Error;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -43,6 +43,11 @@ impl SingleNode {
         let cluster = Cluster::start(single).await;
         cluster.harness.stop().await;
         Self { cluster }
+    }
+
+    /// The file of its configuration.
+    pub fn config(&self) -> PathBuf {
+        self.cluster.harness.config(NODE)
     }
 
     /// Starts the node and waits until it is ready.
@@ -107,8 +112,13 @@ impl NodeProcess<'_> {
 
     /// Bytes in RocksDB's block cache.
     pub async fn block_cache_bytes(&self) -> Result<u64, Box<dyn Error>> {
-        let [bytes] = self.cluster.metrics(["eunoe_block_cache_bytes"]).await?;
-        Ok(bytes)
+        self.metric("eunoe_block_cache_bytes").await
+    }
+
+    /// The value of a metric.
+    pub async fn metric(&self, name: &str) -> Result<u64, Box<dyn Error>> {
+        let [value] = self.cluster.metrics([name]).await?;
+        Ok(value)
     }
 
     /// The instructions that all threads executed since the previous call, excluding the kernel's.
