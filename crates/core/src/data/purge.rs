@@ -91,14 +91,16 @@ fn purge_records(txn: &mut Txn<'_>, kid: &Kid, budget: &mut Budget) -> Result<bo
 
 /// Purges each conversation that has ciphertext of a key. Returns whether all are done.
 fn purge_key(txn: &mut Txn<'_>, kid: &Kid, row: &mut PurgeRow, budget: &mut Budget) -> Result<bool, Fault> {
+    // The others are purged in order, and an erased key gets no more. Seeking from the start would pass the deleted
+    // rows again.
+    let (own, mut after) = (ConversationId(kid.0), None);
     loop {
-        let own = ConversationId(kid.0);
         let conversation = match (&row.cursor, row.own_done) {
             (Some(cursor), _) => cursor.conversation,
             (None, false) if txn.contains(&ConversationRow::key(&own))? => own,
             (None, _) => {
                 row.own_done = true;
-                match next_conversation(txn, kid)? {
+                match next_conversation(txn, kid, after)? {
                     Some(conversation) => conversation,
                     None => return Ok(true),
                 }
@@ -112,15 +114,21 @@ fn purge_key(txn: &mut Txn<'_>, kid: &Kid, row: &mut PurgeRow, budget: &mut Budg
             return Ok(false);
         }
         row.cursor = None;
+        after = Some(conversation).filter(|_| row.own_done);
         row.own_done |= conversation == own;
         // The index entry from the key to the conversation marks that ciphertext remains.
         txn.delete(SubjectRow::key(kid, &conversation));
     }
 }
 
-fn next_conversation(txn: &Txn<'_>, kid: &Kid) -> Result<Option<ConversationId>, Fault> {
+fn next_conversation(
+    txn: &Txn<'_>,
+    kid: &Kid,
+    after: Option<ConversationId>,
+) -> Result<Option<ConversationId>, Fault> {
     let prefix = table::key(table::SUBJECT, &[kid.as_bytes()]);
-    let next = txn.scan_prefix(&prefix, None, 1)?.pop();
+    let after = after.map(|id| SubjectRow::key(kid, &id));
+    let next = txn.scan_prefix(&prefix, after.as_deref(), 1)?.pop();
     let id = next.map(|(key, _)| key.last_chunk::<16>().map(|tail| ConversationId(*tail)));
     match id {
         Some(None) => Err(Fault::broken("the key of a subject row is truncated")),
@@ -253,8 +261,8 @@ fn empty_out_of_order_uses(
     budget: &mut Budget,
 ) -> Result<bool, Fault> {
     let mut erased_sets = ErasedSets::of(*id);
-    let prefix = OutOfOrderUse::prefix(id, number);
-    while let Some((key, _)) = txn.scan_prefix(&prefix, None, 1)?.pop() {
+    let (prefix, mut after) = (OutOfOrderUse::prefix(id, number), None);
+    while let Some((key, _)) = txn.scan_prefix(&prefix, after.as_deref(), 1)?.pop() {
         if budget.is_spent() {
             return Ok(false);
         }
@@ -266,7 +274,8 @@ fn empty_out_of_order_uses(
                 }
             }
         }
-        txn.delete(key);
+        txn.delete(key.clone());
+        after = Some(key);
     }
     Ok(true)
 }

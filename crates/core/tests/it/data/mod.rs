@@ -9,6 +9,7 @@ mod invariants;
 mod malformed;
 mod properties;
 mod purge;
+mod purge_cost;
 mod queries;
 mod records;
 mod split;
