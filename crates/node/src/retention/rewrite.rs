@@ -22,6 +22,8 @@ const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(10);
 const STEP_BYTES: u64 = 256 << 20;
 /// A step also rewrites the tables that overlap its own, which in a small state can be all.
 const STEP_SPACE_MAX: u64 = 1 << 30;
+/// The disk space that a rewrite may use up before it frees the tables that it has replaced.
+const RETAINED_BYTES_MAX: u64 = 4 * STEP_BYTES;
 /// How long old tables may take to be deleted, before the rewrite that needs their space starts again.
 const RENEWAL_TIMEOUT: Duration = Duration::from_secs(600);
 /// Steps that are shorter than a snapshot share one, for at most this long.
@@ -71,10 +73,17 @@ pub(super) async fn compact_group(
         // The control group has no messages to cut into steps.
         None => obsolete.ranges(ShardRange::ALL, 1),
     };
-    let (count, mut may_renew_at) = (ranges.len(), Instant::now());
+    let (count, mut may_renew_at, mut retained) = (ranges.len(), Instant::now(), Retained::default());
     for (mut from, to) in ranges {
         // One conversation can make a range as large as the state.
         while from < to {
+            if retained.is_too_much(available(shared).await?) {
+                // A backup can hold the old tables for longer, and the next check of the space still applies.
+                match renew_snapshot(shared, group).await {
+                    Ok(()) | Err(StepError::TooLong) => retained = Retained(available(shared).await?),
+                    Err(error) => return Err(error),
+                }
+            }
             make_space(shared, group, &mut may_renew_at).await?;
             let (started, rewritten, to) = (Instant::now(), group.clone(), to.clone());
             from = shared
@@ -87,6 +96,19 @@ pub(super) async fn compact_group(
     group.finish_rewrite();
     replace_snapshots(shared, group).await?;
     Ok((count, obsolete.is_all()))
+}
+
+/// Measures the tables that a rewrite has replaced and a snapshot retains, by the most free space since they were freed.
+#[derive(Default)]
+struct Retained(Option<u64>);
+
+impl Retained {
+    fn is_too_much(&mut self, available: Option<u64>) -> bool {
+        self.0 = self.0.max(available);
+        self.0
+            .zip(available)
+            .is_some_and(|(most, now)| most - now >= RETAINED_BYTES_MAX)
+    }
 }
 
 /// Frees the tables that earlier steps have replaced, if space is short. The snapshot retains them, and they can be
@@ -112,9 +134,16 @@ async fn make_space(
 }
 
 async fn has_space(shared: &NodeContext, bytes: u64) -> Result<bool, NodeError> {
+    Ok(available(shared)
+        .await?
+        .is_none_or(|available| available >= bytes))
+}
+
+/// Returns the free bytes on the volume of the states, if that is known.
+async fn available(shared: &NodeContext) -> Result<Option<u64>, NodeError> {
     let dir = shared.config.data_dir.join(STATE_DIR);
     shared
-        .blocking(move || Volume::of(&dir).is_none_or(|it| it.available >= bytes))
+        .blocking(move || Volume::of(&dir).map(|it| it.available))
         .await
 }
 
@@ -164,4 +193,21 @@ async fn new_position(shared: &NodeContext, group: &GroupHandle) -> Result<LogPo
     };
     proposed.map_err(|_| StepError::NoLeader)?;
     Ok(group.read_barrier(BARRIER_TIMEOUT).await?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn replaced_tables_are_freed_after_four_steps_however_much_space_is_left() {
+        let (mut retained, free) = (Retained::default(), 1 << 40);
+        let mut after = |steps: u64| retained.is_too_much(Some(free - steps * STEP_BYTES));
+        // Space that was freed meanwhile counts from then on.
+        assert_eq!(
+            [2, 5, 0, 3, 4].map(&mut after),
+            [false, false, false, false, true]
+        );
+        assert!(!retained.is_too_much(None));
+    }
 }
