@@ -1,8 +1,10 @@
 //! Scrubs this node's applied state slowly and continuously, checking the invariants that must hold in every
 //! state. Violations are counted and logged by invariant name. Nothing is repaired, and no id is logged. A
-//! node whose transparency log is damaged signs no checkpoint of it.
+//! node whose transparency log is damaged signs no checkpoint of it. A pass takes weeks on a large node, so it resumes
+//! after a restart.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,6 +24,27 @@ const STEP_INTERVAL: Duration = Duration::from_millis(100);
 const ROWS: usize = 25;
 /// Interval between passes over a group.
 const PASS_INTERVAL: Duration = Duration::from_secs(60);
+/// The file in the data directory that has each group's id and position. A lost one only restarts the passes.
+const FILE: &str = "scrub";
+/// Interval between writes of that file.
+const SAVE_INTERVAL: Duration = Duration::from_secs(10);
+
+type Positions = BTreeMap<GroupId, [u8; 8]>;
+
+fn encode(positions: &Positions) -> Vec<u8> {
+    let each = positions
+        .iter()
+        .map(|(group, at)| [&group.0.to_be_bytes()[..], at].concat());
+    each.flatten().collect()
+}
+
+fn decode(bytes: &[u8]) -> Positions {
+    let (all, _incomplete) = bytes.as_chunks::<12>();
+    let each = all
+        .iter()
+        .map(|&[a, b, c, d, at @ ..]| (GroupId(u32::from_be_bytes([a, b, c, d])), at));
+    each.collect()
+}
 
 /// The scrub of one group.
 struct Scrub {
@@ -35,8 +58,27 @@ struct Scrub {
 
 /// Scrubs all groups until the node shuts down.
 pub(crate) async fn scrub(shared: Arc<NodeContext>) -> Result<(), NodeError> {
-    let mut scrubs = BTreeMap::new();
+    let (mut scrubs, file) = (
+        BTreeMap::<GroupId, Scrub>::new(),
+        shared.config.data_dir.join(FILE),
+    );
+    let stored = file.clone();
+    let mut resumed = decode(
+        &shared
+            .blocking(move || fs::read(stored))
+            .await?
+            .unwrap_or_default(),
+    );
+    let (mut saved, mut save_due) = (resumed.clone(), Instant::now() + SAVE_INTERVAL);
     loop {
+        let positions = Positions::from_iter(scrubs.values().map(|it| (it.group, it.position())));
+        if Instant::now() >= save_due && positions != saved {
+            let (file, bytes) = (file.clone(), encode(&positions));
+            if let Err(error) = shared.blocking(move || fs::write(file, bytes)).await? {
+                tracing::debug!(%error, "the position of the scrub was not saved");
+            }
+            (saved, save_due) = (positions, Instant::now() + SAVE_INTERVAL);
+        }
         // The groups are gone when the node is shutting down.
         let Ok(stored) = shared
             .groups()
@@ -50,7 +92,7 @@ pub(crate) async fn scrub(shared: Arc<NodeContext>) -> Result<(), NodeError> {
             if let Some(group) = shared.group(id) {
                 scrubs
                     .entry(id)
-                    .or_insert_with(|| Scrub::new(id))
+                    .or_insert_with(|| Scrub::new(id, resumed.remove(&id)))
                     .step(&shared, &group)?;
             }
         }
@@ -58,13 +100,20 @@ pub(crate) async fn scrub(shared: Arc<NodeContext>) -> Result<(), NodeError> {
 }
 
 impl Scrub {
-    fn new(group: GroupId) -> Self {
+    fn new(group: GroupId, position: Option<[u8; 8]>) -> Self {
         Self {
-            pass: Pass::new(group),
+            pass: Pass::resume(group, position.unwrap_or_default()),
             group,
             reported: BTreeSet::new(),
             next_pass: Instant::now(),
         }
+    }
+
+    /// Returns where a new process continues. After a violation that is the start, so that it finds it again.
+    fn position(&self) -> [u8; 8] {
+        Some(self.pass.position())
+            .filter(|_| self.reported.is_empty())
+            .unwrap_or_default()
     }
 
     fn step(&mut self, shared: &NodeContext, group: &GroupHandle) -> Result<(), Fault> {
@@ -83,7 +132,7 @@ impl Scrub {
             count(&metrics::SCRUB_PASSES, 1, &[Attribute::Group(self.group)]);
             *self = Self {
                 next_pass: Instant::now() + PASS_INTERVAL,
-                ..Self::new(self.group)
+                ..Self::new(self.group, None)
             };
         }
         Ok(())
@@ -98,5 +147,33 @@ impl Scrub {
                 tracing::error!(%group, %invariant, "stored rows violate an invariant: this node's state is damaged, or a bug wrote it");
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn positions_match_golden_bytes_and_a_cut_file_keeps_the_complete_ones() {
+        let first = (GroupId(0), [0x26, 1, 2, 3, 4, 5, 6, 7]);
+        let positions = Positions::from([first, (GroupId(258), [0x14, 9, 0, 0, 0, 0, 0, 0])]);
+        let bytes = [
+            0, 0, 0, 0, 0x26, 1, 2, 3, 4, 5, 6, 7, 0, 0, 1, 2, 0x14, 9, 0, 0, 0, 0, 0, 0,
+        ];
+        assert_eq!((encode(&positions), decode(&bytes)), (bytes.to_vec(), positions));
+        assert_eq!(decode(&bytes[..20]), Positions::from([first]));
+    }
+
+    #[test]
+    fn a_pass_with_a_violation_starts_again_after_a_restart() {
+        let position = [0x14, 9, 0, 0, 0, 0, 0, 0];
+        let mut scrub = Scrub::new(GroupId(1), Some(position));
+        assert_eq!(scrub.position(), position);
+        scrub.reported.insert(Invariant::RowsDecode);
+        assert_eq!(
+            Scrub::new(GroupId(1), Some(scrub.position())).position(),
+            Pass::new(GroupId(1)).position()
+        );
     }
 }

@@ -10,6 +10,9 @@ use crate::{Row, ScanRange, StateView, control, data, table};
 /// Maximum bytes of values read in one step, which keeps its view short-lived.
 const STEP_BYTES_MAX: usize = 1 << 20;
 
+/// The bytes of a row's key from which a scan is resumed. They are too few to identify a row's owner.
+const POSITION_BYTES: usize = 8;
+
 /// The result of one step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Progress {
@@ -30,6 +33,30 @@ impl Pass {
             leaves: Frontier::new(),
             found: Vec::new(),
         }
+    }
+
+    /// Resumes a scan at or before its [`Self::position`]. The transparency log can only be checked from its start.
+    pub fn resume(group: GroupId, position: [u8; POSITION_BYTES]) -> Self {
+        let next = match position[0] {
+            table::EVENT | table::FRONTIER if group.is_control() => vec![table::EVENT],
+            _ => {
+                // A shorter key was filled with zeros.
+                let length = position
+                    .iter()
+                    .rposition(|byte| *byte != 0)
+                    .map_or(0, |last| last + 1);
+                position[..length].to_vec()
+            }
+        };
+        Self {
+            next: next.max(vec![table::FIRST]),
+            ..Self::new(group)
+        }
+    }
+
+    /// How far the scan has come.
+    pub fn position(&self) -> [u8; POSITION_BYTES] {
+        std::array::from_fn(|at| self.next.get(at).copied().unwrap_or_default())
     }
 
     /// Checks the next `rows_max` rows. A violation is not a fault, but an unreadable store is.

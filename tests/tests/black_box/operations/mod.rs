@@ -7,6 +7,7 @@ mod lifecycle;
 mod outages;
 pub(crate) mod quota;
 mod reflection;
+mod scrub;
 mod setup;
 mod telemetry;
 mod unix;

@@ -41,6 +41,9 @@ fn always_holds(
         if progress.is_done {
             incremental = Pass::new(group);
         }
+        let resumed = Pass::resume(group, incremental.position());
+        prop_assert!(resumed.position() <= incremental.position());
+        prop_assert_eq!(resumed.finish(&rows).expect("the rows can be read"), vec![]);
     }
     Ok(())
 }
