@@ -75,9 +75,14 @@ async fn main() -> Result<(), Box<dyn Error>> {
     if !named.is_empty() && named.iter().all(|name| SEPARATE.contains(&name.as_str())) {
         return Ok(());
     }
-    let mut cluster = Cluster::start(Setup {
+    let setup = Setup {
         arguments,
         ..reusable_setup()
+    };
+    let mut cluster = Cluster::start(if is_named("growth") {
+        growth::in_production(setup)
+    } else {
+        setup
     })
     .await;
     let client = Client::connect(cluster.context()).await?;

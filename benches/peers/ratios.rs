@@ -104,9 +104,8 @@ async fn start() -> Result<(Cluster, Client), Box<dyn Error>> {
 }
 
 async fn page_growth(record: &mut Record) -> Outcome {
-    let (mut cluster, client) = start().await?;
-    let ids = cases::conversations(&client).await?;
-    drop(client);
+    let mut cluster = Cluster::start(growth::in_production(setup())).await;
+    let ids = cases::conversations(&Client::connect(cluster.context()).await?).await?;
     let PageGrowth { messages, ratio } = growth::run(&mut cluster, &ids, record).await?;
     Ok(Measured {
         value: ratio,

@@ -10,6 +10,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use eunoe_client::Client;
+use eunoe_harness::cluster::Setup;
 use eunoe_harness::processes;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde_json::{Map, Value, json};
@@ -26,6 +27,8 @@ use crate::{erasures, fences, setting};
 const FIRST: usize = 100_000;
 /// Number of messages at the last measurement. `EUNOE_BENCH_MESSAGES` overrides it.
 const LAST: usize = 1_000_000;
+/// The depth of the key trees in production.
+const LEVELS: u64 = 3;
 const LENGTH: Duration = Duration::from_secs(5);
 /// Number of people created without messages at each measurement.
 const WITHOUT_MESSAGES: u32 = 500;
@@ -96,6 +99,17 @@ pub struct PageGrowth {
     pub ratio: f64,
 }
 
+/// Makes a cluster run as in production, unless `EUNOE_EUNOED` names its program. The two levels of a development
+/// cluster's key trees make every erasure slower as people are added.
+pub fn in_production(mut setup: Setup) -> Setup {
+    if std::env::var_os("EUNOE_EUNOED").is_none() {
+        let wrapper = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/as-in-production.sh");
+        let eunoed = std::mem::replace(&mut setup.eunoed, wrapper);
+        setup.environment.push(("EUNOE_PRODUCTION_EUNOED", eunoed));
+    }
+    setup
+}
+
 /// Alternately fills the cluster and measures it.
 pub async fn run(
     cluster: &mut Cluster,
@@ -106,6 +120,10 @@ pub async fn run(
         setting("EUNOE_BENCH_MESSAGES", LAST),
         setting("EUNOE_BENCH_EACH", EACH),
     );
+    let [levels] = cluster.metrics_of(1, ["eunoe_key_tree_levels"]).await?;
+    if levels != LEVELS {
+        return Err(format!("growth needs key trees of {LEVELS} levels, and these have {levels}").into());
+    }
     let steps = std::iter::successors(Some(FIRST), |messages| messages.checked_mul(10));
     let (mut rows, mut people, mut pages) = (Vec::new(), 0, Vec::new());
     for messages in steps.take_while(|messages| *messages <= last) {
@@ -243,6 +261,7 @@ impl Row {
 fn print(rows: &[Row]) {
     let Some(first) = rows.first() else { return };
     let names = COSTS.map(|(name, _, _)| name).join(" | ");
+    println!("\nThe key trees have {LEVELS} levels.");
     println!("\n| messages | people | written/s | {names} | bytes of memory per additional person |");
     println!("|{}", "---|".repeat(COSTS.len() + 4));
     let mut before = None;

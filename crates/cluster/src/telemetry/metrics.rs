@@ -184,6 +184,7 @@ metrics! {
         DRAINING = ("eunoe_draining", Kind::Gauge, "1", [], "1 while the node is transferring its leaderships and accepting no new work");
         SERVING = ("eunoe_serving", Kind::Gauge, "1", [], "1 while the node is ready for clients, as reported by `/readyz`");
         KEYS = ("eunoe_keys_in_memory", Kind::Gauge, "1", [], "Keys in locked memory, across all caches");
+        KEY_LEVELS = ("eunoe_key_tree_levels", Kind::Gauge, "1", [], "Depth of the key trees: 3, or 2 in a cluster that was created for development");
         BLOCK_CACHE = ("eunoe_block_cache_bytes", Kind::Gauge, "By", [], "Bytes in the block cache shared by the state of all groups; included in resident memory");
         SEARCH_INDEX = ("eunoe_search_index_bytes", Kind::Gauge, "By", [], "Memory of the search index; near `limits.search_index_bytes`, older conversations are scanned");
         SEARCH_BUILDING = ("eunoe_search_index_building", Kind::Gauge, "1", [], "1 while the node adds to its search index, and searches scan what it lacks");

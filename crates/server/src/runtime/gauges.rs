@@ -69,10 +69,7 @@ pub(super) fn observe_all(core: &Node, log: &SegmentLog, states: Arc<RocksStates
         let serving = shared.health.get() == HealthState::Serving && shared.health.impaired().is_none();
         observed.set(f64::from(u8::from(serving)), &[]);
     });
-    of_node(shared, &metrics::KEYS, |shared, observed| {
-        observed.set(shared.keyring.arena().used() as f64, &[]);
-    });
-    observe_search_index(shared);
+    observe_keyring(shared);
     observe_residency(shared);
     observe_storage(log, states);
     observe_groups(shared);
@@ -138,7 +135,14 @@ fn observe_backups(shared: &Arc<NodeContext>) {
     });
 }
 
-fn observe_search_index(shared: &Arc<NodeContext>) {
+fn observe_keyring(shared: &Arc<NodeContext>) {
+    of_node(shared, &metrics::KEYS, |shared, observed| {
+        observed.set(shared.keyring.arena().used() as f64, &[]);
+    });
+    of_control(shared, &metrics::KEY_LEVELS, |view, observed| {
+        control::genesis(view)?.inspect(|genesis| observed.set(genesis.levels.into(), &[]));
+        Ok(())
+    });
     of_node(shared, &metrics::SEARCH_INDEX, |shared, observed| {
         let bytes = shared.keyring.with_search_index(|index| index.bytes());
         observed.set(bytes.unwrap_or_default() as f64, &[]);

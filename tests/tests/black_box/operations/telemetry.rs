@@ -286,6 +286,7 @@ async fn assert_prometheus_metrics(cluster: &Cluster, appended: f64) {
         for counted in [
             "eunoe_log_syncs_total",
             "eunoe_keys_in_memory",
+            "eunoe_key_tree_levels",
             "eunoe_process_cpu_seconds_total",
         ] {
             assert!(sum(counted, &[]) > 0.0, "{counted}");
