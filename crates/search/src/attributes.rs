@@ -46,7 +46,7 @@ impl Owners {
         let Some(from) = self.rest.filter(is_covered) else {
             return false;
         };
-        let entries = table.shard(from.shard()).entries.iter();
+        let entries = table.shard(from.shard()).probed();
         for entry in entries.filter(|it| it.owner >= from && it.may_match(probe)) {
             if self.found.len() >= self.rows {
                 self.rest = Some(entry.owner);

@@ -57,6 +57,12 @@ impl Block {
         size_of_val(&*self.0).next_multiple_of(16)
     }
 
+    /// Reads a word from each of its first cache lines.
+    pub(crate) fn touch(&self) -> u32 {
+        let words = self.0.iter().step_by(16).take(4).chain(self.0.last());
+        words.fold(0, |all, word| all ^ word)
+    }
+
     fn parts(&self) -> (&[u32], &[u32]) {
         let split = self.0.split_first();
         split.map_or((&[], &[]), |(first, rest)| rest.split_at(*first as usize >> 8))

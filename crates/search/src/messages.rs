@@ -84,7 +84,7 @@ impl Candidates {
     pub fn add(&mut self, table: &Table, shard: VirtualShard, probe: &Probe) {
         let shard = table.shard(shard);
         self.floor = self.floor.max(shard.coverage.map_or(TOP, |it| it.floor));
-        for entry in shard.entries.iter().take_while(|_| self.floor < self.before) {
+        for entry in shard.probed().take_while(|_| self.floor < self.before) {
             let position = (entry.time, ConversationId(entry.owner.0));
             let oldest = self.found.peek().filter(|_| self.found.len() == self.rows);
             if position < self.before

@@ -12,6 +12,8 @@ use crate::messages::Position;
 const SHARDS: usize = 256;
 /// The memory of an element of [`Shard::pending`], with its share of the tree.
 const PENDING_BYTES: usize = 48;
+/// The entries whose filters are loaded together.
+const PROBE_BATCH: usize = 32;
 /// A trim removes one part in this many.
 const TRIM_PARTS: usize = 8;
 /// The number of entries from whose times a trim chooses.
@@ -74,6 +76,16 @@ impl Shard {
 
     pub(crate) fn get(&self, owner: &Kid) -> Option<&Entry> {
         self.entries.get(self.find(owner).ok()?)
+    }
+
+    /// Returns the entries for probing. Their filters are loaded in batches, because the branches of a probe would make
+    /// each cache miss wait for the previous one.
+    pub(crate) fn probed(&self) -> impl Iterator<Item = &Entry> {
+        let load = |batch: &&[Entry]| {
+            let blocks = batch.iter().filter_map(|entry| entry.blocks.first());
+            std::hint::black_box(blocks.fold(0, |all, block| all ^ block.touch()));
+        };
+        self.entries.chunks(PROBE_BATCH).inspect(load).flatten()
     }
 
     /// Changes an entry, which is created without blocks if it is missing.
