@@ -101,6 +101,10 @@ impl Question {
         rows: usize,
     ) -> ApiResult<Option<(Vec<Candidate>, Option<Position>)>> {
         let answer = self.ask(group, owner, before.map(at), rows).await?;
+        if before.is_some() && answer.is_some() && group.is_remote() {
+            // That replica may have moved a conversation above `before`, and the change feed must then have it.
+            self.indexer.context.barrier_of(group).await?;
+        }
         let answer = answer.map(|(found, rest)| (found, rest.map(|it| (it.activity.time, it.activity.id))));
         Ok(answer.filter(|(_, rest)| rest.zip(before).is_none_or(|(rest, before)| rest < before)))
     }
