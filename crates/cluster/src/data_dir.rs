@@ -1,6 +1,8 @@
-//! Names of the Raft log and state directories within a node's data directory.
+//! Names of files and directories within a node's data directory.
 
 /// The Raft log's directory within the data directory.
 pub const LOG_DIR: &str = "log";
 /// The directory of the groups' states.
 pub const STATE_DIR: &str = "state";
+/// The file that has the positions of the scrub.
+pub const SCRUB_FILE: &str = "scrub";

@@ -1,6 +1,7 @@
 //! A node without its listeners: groups, keys and their background tasks, over any storage engines,
 //! transports and clocks. `eunoed` adds the listeners; the simulator runs it directly.
 
+use std::path::PathBuf;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -79,6 +80,8 @@ pub struct NodeComponents<L, F> {
     pub signing: SigningParts,
     /// What the node knows of rolled-back nodes.
     pub rollbacks: Arc<Rollbacks>,
+    /// Where the scrub saves its positions, if the node has files.
+    pub scrub_file: Option<PathBuf>,
     /// Binds the node's id to its disk. Set only on the first run.
     pub first_run_marker: Option<FirstRunMarker>,
 }
@@ -106,6 +109,7 @@ pub struct Node {
     backups: BackupHandle,
     control_machine: Arc<dyn Machine>,
     replicas: LocalReplicas,
+    scrub_file: Option<PathBuf>,
     first_run_marker: Arc<Option<FirstRunMarker>>,
     tasks: TaskTracker,
 }
@@ -166,6 +170,7 @@ impl Node {
             backups,
             rollbacks: parts.rollbacks,
             control_machine: parts.machines.0,
+            scrub_file: parts.scrub_file,
             first_run_marker: Arc::new(parts.first_run_marker),
             tasks: TaskTracker::new(),
         })
@@ -249,7 +254,7 @@ impl Node {
         starting("applying committed entries");
         local::recover(groups.control()).await;
         self.replicas.follow_table().await?;
-        shared.spawn(scrub::scrub(Arc::clone(shared)));
+        shared.spawn(scrub::scrub(Arc::clone(shared), self.scrub_file.clone()));
         shared.spawn(key_registration::register(Arc::clone(shared)));
         shared.spawn(latency::measure(Arc::clone(shared)));
         shared.spawn(version::raise_version(Arc::clone(shared), self.raft.clone()));

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,9 +25,7 @@ const STEP_INTERVAL: Duration = Duration::from_millis(100);
 const ROWS: usize = 25;
 /// Interval between passes over a group.
 const PASS_INTERVAL: Duration = Duration::from_secs(60);
-/// The file in the data directory that has each group's id and position. A lost one only restarts the passes.
-const FILE: &str = "scrub";
-/// Interval between writes of that file.
+/// Interval between writes of the positions. Their loss only restarts the passes.
 const SAVE_INTERVAL: Duration = Duration::from_secs(10);
 
 type Positions = BTreeMap<GroupId, [u8; 8]>;
@@ -57,22 +56,18 @@ struct Scrub {
 }
 
 /// Scrubs all groups until the node shuts down.
-pub(crate) async fn scrub(shared: Arc<NodeContext>) -> Result<(), NodeError> {
-    let (mut scrubs, file) = (
-        BTreeMap::<GroupId, Scrub>::new(),
-        shared.config.data_dir.join(FILE),
-    );
-    let stored = file.clone();
-    let mut resumed = decode(
-        &shared
-            .blocking(move || fs::read(stored))
-            .await?
-            .unwrap_or_default(),
-    );
+pub(crate) async fn scrub(shared: Arc<NodeContext>, file: Option<PathBuf>) -> Result<(), NodeError> {
+    let (mut scrubs, mut resumed) = (BTreeMap::<GroupId, Scrub>::new(), Positions::new());
+    if let Some(file) = file.clone() {
+        resumed = decode(&shared.blocking(move || fs::read(file)).await?.unwrap_or_default());
+    }
     let (mut saved, mut save_due) = (resumed.clone(), Instant::now() + SAVE_INTERVAL);
     loop {
         let positions = Positions::from_iter(scrubs.values().map(|it| (it.group, it.position())));
-        if Instant::now() >= save_due && positions != saved {
+        if let Some(file) = &file
+            && Instant::now() >= save_due
+            && positions != saved
+        {
             let (file, bytes) = (file.clone(), encode(&positions));
             if let Err(error) = shared.blocking(move || fs::write(file, bytes)).await? {
                 tracing::debug!(%error, "the position of the scrub was not saved");

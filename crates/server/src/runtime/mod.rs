@@ -19,6 +19,7 @@ use eunoe_chat::gate::PolicyGate;
 use eunoe_cluster::backup::Backups;
 use eunoe_cluster::config::Config;
 use eunoe_cluster::custody::seal_check;
+use eunoe_cluster::data_dir::SCRUB_FILE;
 use eunoe_cluster::env::TestSwitches;
 use eunoe_cluster::health::HealthState;
 use eunoe_cluster::identity::candidate::Authorities;
@@ -115,7 +116,7 @@ fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<S
         ..RaftConfig::default()
     };
     let (identity, material) = (config.clone(), network.material.clone());
-    let described = material.clone();
+    let (described, scrub_file) = (material.clone(), Some(config.data_dir.join(SCRUB_FILE)));
     NodeComponents {
         config,
         raft,
@@ -134,6 +135,7 @@ fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<S
         reads_remotely: switches.remote_groups,
         signing: disk.signing,
         rollbacks: disk.rollbacks,
+        scrub_file,
         first_run_marker: disk
             .is_new
             .then(|| Box::new(move || data_files::mark_first_run(&identity)) as FirstRunMarker),

@@ -133,6 +133,7 @@ impl Node {
             reads_remotely,
             signing: SigningParts::new(&self.id.0.to_be_bytes(), Box::new(self.disk.cosigned.clone())),
             rollbacks: Arc::new(self.rollbacks()),
+            scrub_file: None,
             first_run_marker: claim,
         };
         let core = {
