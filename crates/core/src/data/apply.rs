@@ -77,7 +77,7 @@ impl Machine for DataMachine {
         last.write(txn);
         desk::index::update(txn, &changed)?;
         let mut effects = hints.into_effects(txn)?;
-        effects.extend(operations.iter().flat_map(effects::of_attributes));
+        effects.extend(operations.iter().zip(&replies).flat_map(effects::of_attributes));
         let reply = encode_replies(&replies);
         Ok(Applied { reply, effects })
     }

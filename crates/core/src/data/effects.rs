@@ -19,10 +19,12 @@ impl AppendedRow {
     }
 }
 
-/// Returns the effects of an operation that may have written attributes.
-pub(super) fn of_attributes<'a>(operation: &'a Operation<'_>) -> impl Iterator<Item = Effect> + 'a {
+/// Returns the effects of an operation on attributes.
+pub(super) fn of_attributes<'a>(
+    (operation, reply): (&'a Operation<'_>, &Reply),
+) -> impl Iterator<Item = Effect> + use<'a> {
     let mut writes = &[][..];
-    if let Operation::WriteRecords(own) = operation.without_version() {
+    if let (Operation::WriteRecords(own), Reply::RecordsWritten) = (operation.without_version(), reply) {
         writes = own;
     }
     let attributes = writes
