@@ -154,6 +154,9 @@ impl RequestService {
             let listed = Activities::within(&[group.shards()], &[tenant], scan.at.before);
             let mut listed = listed.narrowed(Some(&scan.lookup.question));
             while let Some(next) = listed.next(groups).await? {
+                // If the page ends within it, the next one starts with it, even if another index names more candidates.
+                let above = u128::from_be_bytes(next.id.0).saturating_add(1);
+                scan.at.before = Some((next.time, ConversationId(above.to_be_bytes())));
                 let is_whole = scan.at.within.is_none_or(|it| it.0 != next.id);
                 if !self
                     .scan_conversation(scan, next.id, &listed.take_blocks(&next.id))
@@ -162,7 +165,6 @@ impl RequestService {
                     return Ok(false);
                 }
                 scanned.extend(is_whole.then_some(next.id));
-                scan.at.before = Some((next.time, next.id));
             }
             (scan.at.before, scan.at.within) = (None, None);
         }

@@ -1,7 +1,7 @@
 //! What searches and lookups cost with the search index and without, counted in decrypted messages.
 
 use eunoe_client::desk_types::SearchMessagesRequest;
-use eunoe_client::types::FindSubjectsRequest;
+use eunoe_client::types::{Attribute, FindSubjectsRequest, SetAttributesRequest};
 use eunoe_tests::cluster::{Cluster, Setup, connect};
 use eunoe_tests::exposition;
 use eunoe_tests::scan::Needles;
@@ -57,7 +57,7 @@ async fn shop(cluster: &Cluster, chats: u64) -> Tenant<'_> {
     let short = (0..chats).map(|n| {
         let first = turn(
             200 + n % 100,
-            format!("order 55 {n:04} is late, write to guest{n}@example.com"),
+            format!("order 55 {n:04} is late, write to guest{n}@example.com or all@example.com"),
         );
         let turns = [first, turn(1 + n % 100, format!("thanks, {}", word(n)))];
         json!({"id": format!("c{n}"), "visitor": format!("v{n}"), "turns": turns})
@@ -211,6 +211,38 @@ async fn an_erasure_wipes_the_hashes_of_its_person_and_rebuilds_nothing_else() {
     for node in cluster.nodes() {
         let (found, files) = Needles::new(&["pregnant", "bankrupt"]).find_below(&cluster.node_dir(node));
         assert!(found.is_empty() && files > 0);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lookup_with_several_pages_counts_each_match_once_with_the_index_and_before_it() {
+    let cluster = start("", false).await;
+    let shop = &shop(&cluster, CHATS).await;
+    let client = cluster.client(shop.name).await;
+    let set = |n| {
+        client.set_attributes(SetAttributesRequest {
+            subject: format!("v{n}"),
+            purpose: "support".into(),
+            attributes: vec![Attribute {
+                name: "email".into(),
+                value: "all@example.com".into(),
+                ..Default::default()
+            }],
+            ..Default::default()
+        })
+    };
+    for result in join_all((0..CHATS).map(set)).await {
+        result.unwrap();
+    }
+    for _before_and_after in 0..2 {
+        for (option, key, each) in [
+            ("--in-messages", "own_messages", json!(1)),
+            ("", "attributes", json!(["email"])),
+        ] {
+            let (found, _) = run(shop, &format!("subject find all@example.com {option}"), key).await;
+            assert_eq!(found, json!(vec![each; CHATS as usize]), "{key}");
+        }
+        until_gauge(&cluster, BUILDING, 0.0).await;
     }
 }
 
