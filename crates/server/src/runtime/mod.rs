@@ -161,6 +161,9 @@ async fn serve(core: &Node, network: &NetworkStack, log: &SegmentLog) -> Result<
         ExitReason::Requested => {
             core.shutdown().await;
             stop_peers.cancel();
+            // The gauges keep clones. Without the committed positions, the last batch could have acknowledged messages.
+            let log = log.clone();
+            shared.blocking(move || log.close()).await?;
             tracing::info!("the node is shutting down");
             Ok(())
         }

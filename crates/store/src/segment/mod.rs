@@ -164,16 +164,23 @@ impl SegmentLog {
     pub fn failure(&self) -> Option<String> {
         self.handle.shared.lock().failed.as_ref().map(ToString::to_string)
     }
+
+    /// Writes what is queued and the committed positions, and waits for that, even if clones remain. No call may follow.
+    pub fn close(&self) {
+        self.handle.close();
+    }
 }
 
 impl Drop for Handle {
     fn drop(&mut self) {
+        self.close();
+    }
+}
+
+impl Handle {
+    fn close(&self) {
         self.shared.close();
-        let writer = self
-            .writer
-            .get_mut()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take();
+        let writer = self.writer.lock().unwrap_or_else(PoisonError::into_inner).take();
         // A completion may own the last clone, and the writer cannot join itself.
         let others = writer.filter(|writer| writer.thread().id() != thread::current().id());
         if others.is_some_and(|writer| writer.join().is_err()) {

@@ -93,3 +93,15 @@ fn read_all(log: &SegmentLog, group: GroupId) -> Vec<LogRecord> {
 fn segment_files(dir: &Path) -> usize {
     file::list(dir).unwrap().len()
 }
+
+#[test]
+fn closing_writes_the_committed_position_although_a_clone_remains() {
+    let mut storage = TestStorage::new(1 << 20);
+    let log = storage.open();
+    let _clone = log.clone();
+    append(&log, A, 1..=3, 10);
+    log.save_committed(A, Bytes::from_static(b"third"));
+    log.close();
+    storage.crash();
+    assert_eq!(storage.open().group(A).committed.as_deref(), Some(&b"third"[..]));
+}
