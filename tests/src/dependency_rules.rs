@@ -196,7 +196,7 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("eunoe-harness", &["eunoe-core", "eunoe-client"]),
     (
         "eunoe-instrumented",
-        &["eunoe-crypto", "eunoe-cluster", "eunoe-server"],
+        &["eunoe-crypto", "eunoe-cluster", "eunoe-raft", "eunoe-server"],
     ),
     ("eunoe-sim", EVERY_LIBRARY),
     // Nothing depends on these, so they may use everything that they test and measure.

@@ -28,6 +28,8 @@ pub enum Effect {
     AttributeChanged(Kid, Option<Kid>),
     /// The control group's rules, fences, epoch or members changed. Not emitted for key creation.
     ControlChanged,
+    /// These keys may have been created, or have lost a child to an erasure.
+    KeysChanged(Vec<Kid>),
     /// Only statuses changed, and no other node must wait for that, as after a consent.
     StatusesChanged,
 }

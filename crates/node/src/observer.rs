@@ -100,15 +100,17 @@ impl StateObserver for Observer {
         } else if group.is_control() && effects.contains(&Effect::StatusesChanged) {
             self.reconcile_statuses(&shared);
         }
+        for effect in effects {
+            if let Effect::KeysChanged(kids) = effect {
+                shared.changed_keys.add(kids);
+            } else if let Effect::AttributeChanged(owner, tenant) = *effect {
+                shared
+                    .keyring
+                    .with_search_index(|index| index.note_attributes(tenant, owner));
+            }
+        }
         if !group.is_control() {
             shared.traffic.count(effects.len());
-            for effect in effects {
-                if let Effect::AttributeChanged(owner, tenant) = *effect {
-                    shared
-                        .keyring
-                        .with_search_index(|index| index.note_attributes(tenant, owner));
-                }
-            }
             // No subscription and no stream exists before the groups run.
             let Ok(groups) = shared.groups() else { return };
             groups.changes.applied(group, effects);
@@ -158,6 +160,7 @@ impl StateObserver for Observer {
     fn replaced(&self, group: GroupId) {
         let Some(shared) = self.node() else { return };
         if group.is_control() {
+            shared.changed_keys.stop();
             self.reconcile(&shared);
         }
         shared.record_snapshot_install();

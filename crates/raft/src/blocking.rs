@@ -3,6 +3,8 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::mpsc;
 
+use crate::read_rows::in_current_job;
+
 /// Nice increment for low-priority calls. They get a third of a contended core.
 const NICE_INCREMENT: i32 = 5;
 
@@ -31,7 +33,9 @@ impl Blocking {
         call: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Panicked> {
         match self {
-            Blocking::Pool => tokio::task::spawn_blocking(call).await.map_err(|_| Panicked),
+            Blocking::Pool => tokio::task::spawn_blocking(in_current_job(call))
+                .await
+                .map_err(|_| Panicked),
             // Nothing owned by the call is observable after a panic, as with a thread that has exited.
             Blocking::Inline => catch_unwind(AssertUnwindSafe(call)).map_err(|_| Panicked),
         }
@@ -54,7 +58,10 @@ impl Blocking {
     ) -> Result<T, Panicked> {
         match self {
             // A pool thread waits for the call, so that runtime shutdown waits for it too.
-            Blocking::Pool => self.run(|| with_low_priority(call)).await?,
+            Blocking::Pool => {
+                let call = in_current_job(call);
+                self.run(|| with_low_priority(call)).await?
+            }
             Blocking::Inline => self.run(call).await,
         }
     }

@@ -24,6 +24,7 @@ mod node;
 mod peer;
 #[cfg(test)]
 mod peers_test;
+pub mod read_rows;
 mod rounds;
 mod runtime;
 mod stage;

@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::context::headroom::Headroom;
+use eunoe_cluster::context::changed_keys::ChangedKeys;
 use eunoe_cluster::custody::keys::{BARRIER_TIMEOUT, FENCE_SPREAD, Keys};
 use eunoe_cluster::groups::{DataGroup, Groups};
 use eunoe_cluster::peer::calls::Peers;
@@ -33,6 +34,8 @@ pub struct CallContext {
     pub groups: Arc<Groups>,
     /// Finds and creates keys.
     pub keys: Keys,
+    /// The keys that were created lately, or have lost a child.
+    pub changed_keys: Arc<ChangedKeys>,
     pub(crate) peers: Peers,
     pub(crate) headroom: Arc<Headroom>,
     /// Limits each tenant's rate of calls.
@@ -50,6 +53,7 @@ impl CallContext {
         Self {
             groups,
             keys,
+            changed_keys: Arc::clone(&shared.changed_keys),
             peers: shared.peers.clone(),
             headroom: Arc::clone(&shared.headroom),
             quota: Quota::new(NonZeroU32::new(shared.config.limits.tenant_messages_per_second)),

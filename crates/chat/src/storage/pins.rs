@@ -1,14 +1,14 @@
 //! Pins the keys that held content needs. Held conversations keep growing, so this runs again before anything
 //! of the tenant is fenced.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
 use eunoe_cluster::groups::Groups;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, KeyState, RightsAction};
-use eunoe_types::{ConversationId, ErasureId, ErrorCode, Fault, HoldId, Kid, limits};
+use eunoe_types::{ConversationId, ErasureId, ErrorCode, Fault, HoldId, KeyKind, Kid, limits};
 
 use super::held::keys_of;
 use super::reach::Reach;
@@ -19,13 +19,26 @@ use crate::records::propose;
 /// Maximum erasures that the response to a new hold names.
 const ERASURES_MAX: usize = 100;
 
-/// Pins every key that the tenant's holds cover now. Without a hold this reads one row.
-pub async fn extend(groups: &Groups, tenant: Kid) -> ApiResult<()> {
-    let holds = groups
+/// For keys with more conversations than this, it reads the held conversations instead.
+const CONVERSATIONS_MAX: usize = 256;
+
+/// Which pins must be complete.
+#[derive(Clone, Copy)]
+pub enum Scope<'a> {
+    /// Those of one hold.
+    Hold(HoldId),
+    /// Those on these keys, and on the keys that their erasure includes. A tenant's key includes all.
+    Keys(&'a [Kid]),
+}
+
+/// Pins the keys in a scope that the tenant's holds cover now. Without a hold this reads one row. Returns whether the
+/// pins of all keys are complete.
+pub async fn extend(groups: &Groups, tenant: Kid, scope: Scope<'_>) -> ApiResult<bool> {
+    let mut holds = groups
         .control()
         .with_view(|view| control::holds(view, Some(&tenant)))??;
     if holds.is_empty() {
-        return Ok(());
+        return Ok(true);
     }
     // A key exists before its data, so the control group's barrier comes second.
     futures::future::try_join_all(
@@ -36,8 +49,13 @@ pub async fn extend(groups: &Groups, tenant: Kid) -> ApiResult<()> {
     )
     .await?;
     groups.control().read_barrier(BARRIER_TIMEOUT).await?;
+    holds.retain(|(_, id, hold)| !hold.is_released && !matches!(scope, Scope::Hold(only) if only != *id));
+    let only = match scope {
+        Scope::Keys(kids) => Box::pin(conversations_needing(groups, kids)).await?,
+        Scope::Hold(_) => None,
+    };
     let mut has_pinned = false;
-    for (_, id, hold) in holds.into_iter().filter(|(_, _, hold)| !hold.is_released) {
+    for (_, id, hold) in holds {
         let mut pins = Pins {
             groups,
             tenant,
@@ -45,7 +63,7 @@ pub async fn extend(groups: &Groups, tenant: Kid) -> ApiResult<()> {
             missing: BTreeSet::new(),
             has_pinned: false,
         };
-        match pins.cover(hold.target).await {
+        match pins.cover(hold.target, only.as_ref()).await {
             // The hold was released meanwhile.
             Err(error) if error.code == ErrorCode::NotFound => {}
             covered => covered?,
@@ -55,7 +73,50 @@ pub async fn extend(groups: &Groups, tenant: Kid) -> ApiResult<()> {
     if has_pinned {
         groups.control().read_barrier(BARRIER_TIMEOUT).await?;
     }
-    Ok(())
+    Ok(only.is_none() && !matches!(scope, Scope::Hold(_)))
+}
+
+/// Conversations, each with the keys that it needs.
+type Needs = BTreeMap<ConversationId, BTreeSet<Kid>>;
+
+/// Returns the conversations that the erasure of these keys would damage. `None` if there are many, as for a day.
+async fn conversations_needing(groups: &Groups, kids: &[Kid]) -> ApiResult<Option<Needs>> {
+    let (mut ids, mut seen, mut next) = (BTreeSet::new(), BTreeSet::new(), kids.to_vec());
+    while let Some(kid) = next.pop() {
+        let Some(key) = groups.key_state(&kid)?.filter(|_| seen.insert(kid)) else {
+            continue;
+        };
+        if key.kind == KeyKind::Conv.tag() {
+            ids.insert(ConversationId(kid.0));
+        } else if key.kind == KeyKind::Subject.tag() {
+            let mut conversations = Conversations::of(groups, kid);
+            while let Some((id, _)) = conversations.next().await?
+                && ids.len() <= CONVERSATIONS_MAX
+            {
+                ids.insert(id);
+            }
+        } else {
+            return Ok(None);
+        }
+        // The children include the adopted keys.
+        let mut after = None;
+        while let children @ [.., (last, _)] = &groups
+            .control()
+            .with_view(|view| control::children(view, &kid, after.as_ref()))??[..]
+            && next.len() <= CONVERSATIONS_MAX
+        {
+            next.extend(children.iter().map(|(child, _)| *child));
+            after = Some(*last);
+        }
+        if ids.len().max(next.len()) > CONVERSATIONS_MAX {
+            return Ok(None);
+        }
+    }
+    let mut needs = Needs::new();
+    for id in ids {
+        needs.insert(id, keys_of(groups, &id).await?);
+    }
+    Ok(Some(needs))
 }
 
 /// Ends the changes in flight of the conversations that a new hold on `target` covers. Returns the erasures that have
@@ -114,10 +175,11 @@ struct Pins<'a> {
 }
 
 impl Pins<'_> {
-    async fn cover(&mut self, target: Kid) -> ApiResult<()> {
+    /// Pins the hold's people, and its conversations or `only` those among some.
+    async fn cover(&mut self, target: Kid, only: Option<&Needs>) -> ApiResult<()> {
         let (groups, id) = (self.groups, self.id);
         let people = Reach::Owned.of(groups, &[target])?.all();
-        if people.is_empty() {
+        if people.is_empty() && only.is_none_or(|only| only.contains_key(&ConversationId(target.0))) {
             self.add(&ConversationId(target.0)).await?;
         }
         for person in people {
@@ -129,6 +191,14 @@ impl Pins<'_> {
             };
             if groups.control().with_view(is_missing)?? {
                 self.pin(vec![person], true).await?;
+            }
+            if let Some(only) = only {
+                for (conversation, keys) in only {
+                    if keys.contains(&person) {
+                        self.add(conversation).await?;
+                    }
+                }
+                continue;
             }
             let mut conversations = Conversations::of(groups, person);
             while let Some((conversation, _)) = conversations.next().await? {

@@ -163,7 +163,7 @@ pub(super) struct LimitsFile {
     /// that much is applied again after a crash.
     memtable_bytes: Option<usize>,
     /// Number of recently used conversations whose keys and numbers are cached: 256 to 1,048,576. A miss costs
-    /// a few state lookups. Default: 16,384 per GiB of memory, as far as the memory-lock limit allows.
+    /// a few state lookups. Default: 16,384 per GiB of memory up to 131,072, as far as the memory-lock limit allows.
     cached_conversations: Option<usize>,
     /// Memory of the search index, for all tenants that search: up to 1 TiB. What does not fit is scanned, and 0 turns
     /// the index off. Default: a sixteenth of the memory.

@@ -10,6 +10,8 @@ use rustix::thread::{CapabilitySet, capabilities};
 const GIB: u64 = 1 << 30;
 /// The largest value of a limit.
 const COUNT_MAX: u64 = 1 << 20;
+/// The most conversations that are cached by default. Each epoch wipes the caches, and DESTROYED waits for that.
+const CONVERSATIONS_MAX: u64 = 1 << 17;
 /// Locked memory for key tree pages and keys in use.
 const UNCACHED_KEY_BYTES: u64 = 32 << 20;
 /// Locked memory for one cached key. The caches of two epochs overlap during a re-key.
@@ -77,7 +79,7 @@ impl Machine {
         let size = |size: u64| usize::try_from(size).unwrap_or(usize::MAX);
         Sizes {
             block_cache_bytes: size((memory_bytes / 8).max(256 << 20)),
-            conversations: size(per_gib(16_384).min(lockable).max(8_192)),
+            conversations: size(per_gib(16_384).min(lockable).clamp(8_192, CONVERSATIONS_MAX)),
             search_index_bytes: size(memory_bytes / 16),
             connections: size(connections),
             connections_per_address: size(per_gib(1_024).min(connections / 2)),
@@ -133,7 +135,7 @@ mod tests {
         assert_eq!(with_gib(0).sizes(), Machine::SMALLEST.sizes());
         let expected = Sizes {
             block_cache_bytes: 2 << 30,
-            conversations: 262_144,
+            conversations: 131_072,
             search_index_bytes: 1 << 30,
             connections: 65_536,
             connections_per_address: 16_384,
@@ -144,7 +146,7 @@ mod tests {
         let largest = with_gib(1 << 20).sizes();
         assert_eq!(
             (largest.block_cache_bytes, largest.conversations),
-            (1 << 40, 1 << 20)
+            (1 << 40, 1 << 17)
         );
     }
 

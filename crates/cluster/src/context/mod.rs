@@ -4,6 +4,7 @@ pub mod backup_inventory;
 pub mod change_counter;
 pub(crate) mod granted_leases;
 pub mod headroom;
+pub mod changed_keys;
 pub mod quorums;
 pub mod rollback_evidence;
 
@@ -13,7 +14,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use eunoe_core::control::{self, Process};
 use eunoe_crypto::{Entropy, KeyArena, Locking};
 use eunoe_custody::{Keyring, KeyringLimits};
-use eunoe_raft::{Blocking, GroupHandle};
+use eunoe_raft::{Blocking, GroupHandle, read_rows};
 use eunoe_types::{BootId, GroupId, NodeId};
 use eunoe_vault::ErasableVault;
 use tokio::sync::{Mutex, mpsc};
@@ -23,6 +24,7 @@ use crate::context::backup_inventory::Inventory;
 use crate::context::change_counter::ChangeCounter;
 use crate::context::granted_leases::GrantedLeases;
 use crate::context::headroom::Headroom;
+use crate::context::changed_keys::ChangedKeys;
 use crate::context::quorums::Quorums;
 use crate::context::rollback_evidence::RollbackEvidence;
 use crate::env::{BootClock, SystemEntropy};
@@ -74,6 +76,8 @@ pub struct NodeContext {
     pub faults: Faults,
     /// How much the nodes' disks can still take.
     pub headroom: Arc<Headroom>,
+    /// The keys that were created lately, or have lost a child.
+    pub changed_keys: Arc<ChangedKeys>,
     /// Which groups have a quorum.
     pub quorums: Quorums,
     /// What shows from outside that the cluster was rolled back.
@@ -139,6 +143,7 @@ impl NodeContext {
             health: Health::default(),
             faults: Faults::default(),
             headroom: Arc::default(),
+            changed_keys: Arc::default(),
             quorums: Quorums::default(),
             rollback_evidence: RollbackEvidence::default(),
             groups: RwLock::new(None),
@@ -377,7 +382,7 @@ impl NodeContext {
     pub fn spawn(&self, task: impl Future<Output = Result<(), NodeError>> + Send + 'static) {
         let failed = self.failures.0.clone();
         tokio::spawn(async move {
-            if let Err(error) = task.await {
+            if let Err(error) = read_rows::as_job(task).await {
                 // Only the first failure is retained.
                 let _first_or_not = failed.try_send(error);
             }

@@ -129,7 +129,10 @@ impl ChangeStreams {
         self.update(group, |Sets { followed, changed }| {
             let ids = effects.iter().filter_map(|effect| match effect {
                 Effect::ConversationChanged(id) | Effect::MessageAppended(id, _) => Some(id),
-                Effect::AttributeChanged(..) | Effect::ControlChanged | Effect::StatusesChanged => None,
+                Effect::AttributeChanged(..)
+                | Effect::ControlChanged
+                | Effect::KeysChanged(_)
+                | Effect::StatusesChanged => None,
             });
             changed.extend(ids.filter(|id| followed.contains(id)));
         });

@@ -27,6 +27,7 @@ pub struct ControlMachine;
 impl Machine for ControlMachine {
     fn apply(&self, txn: &mut Txn<'_>, at: LogPosition, command: &[u8]) -> Result<Applied, Fault> {
         let decoded = Command::decode(command)?;
+        let effects = effects_of(txn, &decoded)?;
         let answer = match &decoded {
             Command::StagePages { attempt, pages } => stage_pages(txn, *attempt, pages)?,
             Command::Genesis(genesis) => apply_genesis(txn, genesis)?,
@@ -84,16 +85,15 @@ impl Machine for ControlMachine {
             Command::Rights(payload) => rights::apply::apply(txn, at, payload)?,
             Command::Replicas(change) => replicas::apply::apply(txn, change)?,
         };
-        let effects = Vec::from_iter(effect_of(&decoded).filter(|_| answer.is_ok()));
         Ok(Applied {
+            effects: if answer.is_ok() { effects } else { Vec::new() },
             reply: answer.unwrap_or_else(Reply::Rejected).encode(),
-            effects,
         })
     }
 }
 
 /// Every new person brings keys and a consent, which must not wake all tasks that watch fences, epochs and members.
-fn effect_of(command: &Command<'_>) -> Option<Effect> {
+fn effects_of(txn: &Txn<'_>, command: &Command<'_>) -> Result<Vec<Effect>, Fault> {
     if let Command::Rights(RightsCommand {
         action: RightsAction::Write(batch),
         ..
@@ -106,7 +106,14 @@ fn effect_of(command: &Command<'_>) -> Option<Effect> {
             .iter()
             .all(|write| write.name.collection == Collection::Status)
     {
-        return Some(Effect::StatusesChanged);
+        return Ok(vec![Effect::StatusesChanged]);
     }
-    (!matches!(command, Command::CreateKeys { .. })).then_some(Effect::ControlChanged)
+    if let Command::CreateKeys { keys, .. } = command {
+        return Ok(vec![Effect::KeysChanged(keys.iter().map(|key| key.kid).collect())]);
+    }
+    let mut effects = vec![Effect::ControlChanged];
+    if let Command::SwitchEpoch(_) = command {
+        effects.push(Effect::KeysChanged(epoch::parents_of_pending(txn)?));
+    }
+    Ok(effects)
 }

@@ -1,12 +1,31 @@
 //! The instrumented `eunoed`, for tests that need its keys or that kill or stop it at a failpoint.
 
+use std::collections::BTreeMap;
 use std::fs;
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
 use super::{Cluster, programs};
 
 /// The environment variable that names the directory in which failpoints are armed.
 pub const FAILPOINTS: &str = "EUNOE_FAILPOINTS";
+
+/// The environment variable that names the socket for [`read_rows`].
+pub const READ_ROWS: &str = "EUNOE_READ_ROWS";
+
+/// Returns the rows of state that a node has read, by the type of the job's future. `-` has the other reads.
+///
+/// # Panics
+///
+/// If no node was started with this socket as [`READ_ROWS`].
+pub fn read_rows(socket: &Path) -> BTreeMap<String, u64> {
+    let connection = UnixStream::connect(socket).expect("connect to the node");
+    let lines = std::io::read_to_string(connection).expect("read the counts");
+    let counts = lines.lines().filter_map(|line| line.split_once(' '));
+    counts
+        .map(|(rows, job)| (job.to_owned(), rows.parse().expect("a number of rows")))
+        .collect()
+}
 
 /// The path of the instrumented `eunoed`.
 ///

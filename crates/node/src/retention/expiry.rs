@@ -188,7 +188,7 @@ impl Round {
             )
             .await?;
         }
-        let mut clearance = Clearance::new(groups, records, tenant);
+        let mut clearance = Clearance::new(groups, records, tenant).for_batch();
         for (target, closed) in expired.iter().flatten().copied() {
             let verdict = match self.clocks.is_empty() {
                 true => Err(clearance.obstacle(Cause::Retention, target).await?),

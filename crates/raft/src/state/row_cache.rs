@@ -11,6 +11,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use eunoe_core::{Changes, Row, RowVisitor, ScanRange, StateView};
 use eunoe_types::Fault;
 
+use crate::read_rows;
+
 /// Minimum rows in a generation, about half a megabyte.
 const ROWS_MIN: usize = 4_096;
 /// Growing or dropping a single table of all rows would stop the group for tens of milliseconds.
@@ -159,6 +161,7 @@ pub(super) struct CachedView<'a, V> {
 
 impl<V: StateView> StateView for CachedView<'_, V> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
+        read_rows::add(1);
         let Some(short) = short(key) else {
             return self.view.get(key);
         };
@@ -190,11 +193,19 @@ impl<V: StateView> StateView for CachedView<'_, V> {
     }
 
     fn scan(&self, range: &ScanRange<'_>) -> Result<Vec<Row>, Fault> {
-        self.view.scan(range)
+        self.view
+            .scan(range)
+            .inspect(|rows| read_rows::add(rows.len().max(1)))
     }
 
     fn visit(&self, range: &ScanRange<'_>, take: RowVisitor<'_>) -> Result<(), Fault> {
-        self.view.visit(range, take)
+        if !read_rows::is_counting() {
+            return self.view.visit(range, take);
+        }
+        self.view.visit(range, &mut |key, value| {
+            read_rows::add(1);
+            take(key, value)
+        })
     }
 }
 

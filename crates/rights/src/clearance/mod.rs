@@ -5,7 +5,7 @@ pub(crate) mod obstacles;
 
 use eunoe_chat::call::random_id;
 use eunoe_chat::records::Records;
-use eunoe_chat::storage::pins;
+use eunoe_chat::storage::pins::{self, Scope};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::Groups;
 use eunoe_core::control::{self, Command, KeyToExpire, Rejection, Reply, RequestErasure};
@@ -93,14 +93,16 @@ pub struct Cleared {
     target: Kid,
 }
 
-/// Clears keys of one tenant. It extends the pins only once, so use it for one batch.
+/// Clears keys of one tenant. It extends all pins at most once, so use it for one batch.
 pub struct Clearance<'a> {
     groups: &'a Groups,
     /// `None` on a node that serves no calls yet.
     records: Option<Records<'a>>,
     tenant: Kid,
-    /// Whether the pins could be extended, once that was tried.
+    /// Whether all pins could be extended, once that was tried or an extension has failed.
     has_pins: Option<bool>,
+    /// Further keys that end with each key that it clears.
+    companions: Vec<Kid>,
 }
 
 impl<'a> Clearance<'a> {
@@ -111,11 +113,17 @@ impl<'a> Clearance<'a> {
             records,
             tenant,
             has_pins: None,
+            companions: Vec::new(),
         }
     }
 
     pub(crate) fn of(records: Records<'a>, tenant: Kid) -> Self {
         Self::new(records.groups, Some(records), tenant)
+    }
+
+    /// Names further keys that the erasure will fence, whose pins `apply` checks too.
+    pub(crate) fn including(self, companions: Vec<Kid>) -> Self {
+        Self { companions, ..self }
     }
 
     /// Clears a key, unless something keeps its data.
@@ -127,7 +135,7 @@ impl<'a> Clearance<'a> {
         if !self.groups.is_in_use(target)? {
             return Ok(Ok(cleared));
         }
-        if cause.has(Duty::ExtendPins) && !self.extend_pins().await? && !self.is_pinned(target)? {
+        if cause.has(Duty::ExtendPins) && !self.extend_pins(target).await? && !self.is_pinned(target)? {
             return Ok(Err(Obstacle::Outage));
         }
         Ok(self.obstacle(cause, target).await?.map_or(Ok(cleared), Err))
@@ -155,14 +163,22 @@ impl<'a> Clearance<'a> {
         Ok(has_open_right.then_some(Obstacle::OpenRight))
     }
 
-    async fn extend_pins(&mut self) -> ApiResult<bool> {
+    async fn extend_pins(&mut self, target: Kid) -> ApiResult<bool> {
         if self.has_pins.is_none() {
-            self.has_pins = Some(match Box::pin(pins::extend(self.groups, self.tenant)).await {
+            let kids = [&[target][..], &self.companions].concat();
+            self.has_pins = match Box::pin(pins::extend(self.groups, self.tenant, Scope::Keys(&kids))).await {
                 Err(error) if error.fault.is_some() => return Err(error),
-                extended => extended.is_ok(),
-            });
+                Err(_) => Some(false),
+                Ok(is_all) => is_all.then_some(true),
+            };
         }
-        Ok(self.has_pins == Some(true))
+        Ok(self.has_pins != Some(false))
+    }
+
+    /// Extends all pins, which for a large batch costs less than doing so for each key.
+    pub fn for_batch(self) -> Self {
+        let companions = vec![self.tenant];
+        self.including(companions)
     }
 
     /// Fences a key on the cluster's own initiative, for a cause that notifies no recipient. `None` if something keeps it.

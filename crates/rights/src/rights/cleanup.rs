@@ -88,7 +88,7 @@ impl RightsService {
         let state = self.key_state(kid)?;
         let is_done = match state {
             Some(KeyState::Active) => {
-                pins::extend(&self.context.groups, tenant).await?;
+                pins::extend(&self.context.groups, tenant, pins::Scope::Keys(&[kid])).await?;
                 match job.value.erasure.is_empty() {
                     true => Box::pin(self.clean_person(target, cleanup)).await?,
                     // The erasure includes everything else that the job would remove.

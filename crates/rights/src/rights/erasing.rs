@@ -72,7 +72,8 @@ impl RightsService {
                     .prepare(request, &people.in_use, &order.spellings, order.includes_others),
             )
             .await?;
-        let mut clearance = Clearance::of(self.context.records(), request.tenant);
+        let companions = [&people.all()[..], &order.spellings, &request.same_name_keys].concat();
+        let mut clearance = Clearance::of(self.context.records(), request.tenant).including(companions);
         let cleared = match Box::pin(clearance.clear(order.cause, request.target)).await? {
             Ok(cleared) => cleared,
             Err(obstacle) => return Ok(Err(obstacle)),

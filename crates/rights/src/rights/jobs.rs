@@ -71,7 +71,7 @@ pub(crate) fn run(rights: &Arc<RightsService>) -> impl Future<Output = Result<()
 
 /// Runs the passes of expiry concurrently with the rounds, which a long pass must not delay.
 async fn run_expiry(rights: Weak<RightsService>) -> Result<(), NodeError> {
-    let mut due = TimeMs(0);
+    let (mut due, mut memory) = (TimeMs(0), expiry::Memory::default());
     loop {
         tokio::time::sleep(INTERVAL).await;
         let Some(rights) = rights.upgrade() else {
@@ -81,9 +81,12 @@ async fn run_expiry(rights: Weak<RightsService>) -> Result<(), NodeError> {
             &rights.context.groups,
             rights.context.groups.clock().expiry_time(),
         );
-        if now > due && groups.control().leadership().is_leader && rights.context.keys.unsealed().is_ok() {
+        if !groups.control().leadership().is_leader {
+            rights.context.changed_keys.stop();
+            memory = expiry::Memory::default();
+        } else if now > due && rights.context.keys.unsealed().is_ok() {
             due = TimeMs(now.0 + expiry::INTERVAL_MS);
-            if let Err(error) = Box::pin(rights.expire(now)).await {
+            if let Err(error) = Box::pin(rights.expire(&mut memory, now)).await {
                 tracing::warn!(
                     reason = error.reason,
                     "an expiry failed; the next pass repeats it"

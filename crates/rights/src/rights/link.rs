@@ -149,9 +149,13 @@ impl RightsService {
             .await?;
 
         let status = self.commit_and_report(&family).await?;
-        pins::extend(&self.context.groups, person.tenant)
-            .await
-            .map_err(ApiError::after_the_effect)?;
+        pins::extend(
+            &self.context.groups,
+            person.tenant,
+            pins::Scope::Keys(&family.kids()),
+        )
+        .await
+        .map_err(ApiError::after_the_effect)?;
         self.clean_now(&family).await?;
         Ok(status)
     }

@@ -12,7 +12,7 @@ const EXPIRY: &str = "[expiry]\nidle_days = 5\nvisitor_days = 5\ncase_days = 5\n
 async fn fill(tenant: &Tenant<'_>, expiry: &str) {
     let file = tenant.write("policy.toml", &format!("{POLICY}{expiry}"));
     tenant.run(&format!("policy apply {file}")).await;
-    for name in ["idle", "busy", "held"] {
+    for name in ["idle", "busy", "held", "left"] {
         tenant.chat(name).await;
     }
     for name in ["unused", "returning", "objector", "held-visitor", "asking"] {
@@ -92,15 +92,34 @@ async fn only_what_is_unused_and_not_held_expires() {
     assert_eq!(closed_cases(&on).await, ["held"]);
 
     on.run("consent withdraw returning --purpose marketing").await;
+    // The leader has read all keys by now, and must learn of these changes in other ways.
+    on.chat("late").await;
+    on.consent("late-visitor").await;
+    on.run("conversation erase --ref left --urgent --wait destroyed")
+        .await;
     instrumented::set_clocks_ahead(failpoints.path(), 13);
     until_true("the conversation that became idle is closed", async || {
-        is_closed(&on, "busy").await
+        is_closed(&on, "busy").await && is_closed(&on, "late").await
     })
     .await;
     assert!(!is_known(&on, "unused").await && !is_closed(&on, "held").await);
-    for name in ["idle", "returning", "objector", "held-visitor", "asking"] {
+    for name in [
+        "idle",
+        "returning",
+        "objector",
+        "held-visitor",
+        "asking",
+        "left",
+        "late-visitor",
+    ] {
         assert!(is_known(&on, name).await, "{name}");
     }
     assert!(is_known(&off, "unused").await && !is_closed(&off, "idle").await);
     assert_eq!(closed_cases(&off).await.len(), 2);
+
+    instrumented::set_clocks_ahead(failpoints.path(), 19);
+    until_true("the people who were found later are erased", async || {
+        !is_known(&on, "left").await && !is_known(&on, "late-visitor").await
+    })
+    .await;
 }

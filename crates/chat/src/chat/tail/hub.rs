@@ -233,7 +233,10 @@ impl Hub {
                         }
                     }
                 }
-                Effect::AttributeChanged(..) | Effect::ControlChanged | Effect::StatusesChanged => {}
+                Effect::AttributeChanged(..)
+                | Effect::ControlChanged
+                | Effect::KeysChanged(_)
+                | Effect::StatusesChanged => {}
             }
         }
     }

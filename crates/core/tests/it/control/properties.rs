@@ -44,13 +44,16 @@ proptest! {
     }
 
     #[test]
-    fn accepted_commands_notify_watchers_except_key_creation(commands in history()) {
+    fn accepted_commands_notify_watchers_and_key_creation_only_names_its_keys(commands in history()) {
         let mut rows = Rows::default();
         for command in &commands {
             let answer = run(&ControlMachine, &mut rows, &encoded(std::slice::from_ref(command)), 1).remove(0);
             let is_done = !matches!(reply(&answer), Reply::Rejected(_));
-            let creates_keys = matches!(command, Command::CreateKeys { .. });
-            prop_assert_eq!(!answer.effects.is_empty(), is_done && !creates_keys);
+            prop_assert_eq!(!answer.effects.is_empty(), is_done);
+            if let Command::CreateKeys { keys, .. } = command && is_done {
+                let created = eunoe_core::Effect::KeysChanged(keys.iter().map(|key| key.kid).collect());
+                prop_assert_eq!(answer.effects, [created]);
+            }
         }
     }
 

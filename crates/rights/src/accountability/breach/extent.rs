@@ -2,9 +2,8 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use eunoe_chat::call::rows::Rows;
 use eunoe_chat::ledger::buffer::HOUR_MS;
-use eunoe_chat::ledger::entry::{hour, is_change};
+use eunoe_chat::ledger::entry::is_change;
 use eunoe_chat::page_token::{data_lists, decode_cursor, encode_cursor, list_of};
 use eunoe_chat::wire::stored_time;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
@@ -13,8 +12,9 @@ use eunoe_core::record::{Collection, RecordName};
 use eunoe_crypto::KeyKind;
 use eunoe_proto::accountability::{AffectedPerson, BreachScope, ListAffectedRequest, ListAffectedResponse};
 use eunoe_proto::record::{LedgerEntry, StoredBreach};
-use eunoe_types::{Kid, TenantId};
+use eunoe_types::{Day, Kid, TenantId, TimeMs};
 
+use super::ledger_rows::{LedgerRows, day_keys};
 use super::tally::{Extent, Tally};
 use crate::accountability::AccountabilityService;
 
@@ -75,27 +75,40 @@ fn add_entry(person: &mut AffectedPerson, entry: &LedgerEntry) {
 }
 
 impl AccountabilityService {
-    /// Returns the entries in a breach's scope from the next batch of rows, each with its owner. Until
-    /// `has_earlier_change` is set, it also searches the entries before the period for a change.
+    /// Starts reading the entries that may be in a breach's scope.
+    async fn rows_of(
+        &self,
+        tenant: Kid,
+        breach: &StoredBreach,
+        after: Option<RecordName>,
+    ) -> ApiResult<LedgerRows> {
+        let (groups, (since, until)) = (&self.context.groups, period(breach));
+        let first = if keeps_reads(breach) { 0 } else { since };
+        // An entry is under the key of the day on which it was stored. That may be much later, or by another clock.
+        let is_relevant = |day: Day| day.0 + 1 >= TimeMs(first).day().0;
+        let days = groups.control().with_view(|view| day_keys(view, tenant))??;
+        let keys = days
+            .into_iter()
+            .filter(|(day, _)| is_relevant(*day))
+            .map(|(_, kid)| kid);
+        LedgerRows::start(groups, keys.collect(), first / HOUR_MS..=until / HOUR_MS, after).await
+    }
+
+    /// Returns the entries in a breach's scope from the next batch of rows, each with its owner.
     async fn next_in_scope(
         &self,
-        rows: &mut Rows,
+        rows: &mut LedgerRows,
+        tenant: Kid,
         breach: &StoredBreach,
-        has_earlier_change: &mut bool,
     ) -> ApiResult<Option<Vec<(Kid, LedgerEntry)>>> {
         let Some(batch) = rows.next(&self.context.groups).await? else {
             return Ok(None);
         };
-        let ((since, until), mut found) = (period(breach), Vec::new());
+        let mut found = Vec::new();
         for (name, row) in batch {
-            let needs_earlier = keeps_reads(breach) || !*has_earlier_change;
-            let first = if needs_earlier { 0 } else { since / HOUR_MS };
-            if (first..=until / HOUR_MS).contains(&hour(&name))
-                && let Some(entry) = self.context.records().open::<LedgerEntry>(name, row)?
-            {
-                *has_earlier_change |= is_earlier_change(breach, &entry.value);
+            if let Some(entry) = self.context.records().open::<LedgerEntry>(name, row)? {
                 // The tenant's own reads count searches, and concern no person.
-                let is_search = entry.name.owner == rows.tenant && !is_change(&entry.value);
+                let is_search = entry.name.owner == tenant && !is_change(&entry.value);
                 if !is_search && is_in_scope(breach, &entry.value) {
                     found.push((entry.name.owner, entry.value));
                 }
@@ -104,25 +117,38 @@ impl AccountabilityService {
         Ok(Some(found))
     }
 
-    /// Scans the ledger for the reads and changes in a breach's scope.
+    /// Reads the ledger from its first day, until it finds a change from before a breach.
+    async fn has_earlier_change(&self, tenant: Kid, breach: &StoredBreach) -> ApiResult<bool> {
+        let (groups, hours) = (&self.context.groups, 0..=period(breach).0 / HOUR_MS);
+        for (_, kid) in groups.control().with_view(|view| day_keys(view, tenant))?? {
+            let mut rows = LedgerRows::start(groups, vec![kid], hours.clone(), None).await?;
+            while let Some(batch) = rows.next(groups).await? {
+                for (name, row) in batch {
+                    let entry = self.context.records().open::<LedgerEntry>(name, row)?;
+                    if entry.is_some_and(|entry| is_earlier_change(breach, &entry.value)) {
+                        return Ok(true);
+                    }
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    /// Reads the ledger for the reads and changes in a breach's scope.
     pub(super) async fn extent_in_ledger(
         &self,
         tenant: Kid,
         breach: &StoredBreach,
         progress: &AtomicU64,
     ) -> ApiResult<Extent> {
-        let (mut rows, mut tally) = (Rows::new(tenant, Collection::Access), Tally::default());
-        let mut has_earlier_change = false;
-        while let Some(batch) = self
-            .next_in_scope(&mut rows, breach, &mut has_earlier_change)
-            .await?
-        {
+        let (mut rows, mut tally) = (self.rows_of(tenant, breach, None).await?, Tally::default());
+        while let Some(batch) = self.next_in_scope(&mut rows, tenant, breach).await? {
             for (owner, entry) in batch {
                 tally.add(owner, entry);
             }
             progress.store(rows.scanned, Ordering::Relaxed);
         }
-        Ok(tally.finish(has_earlier_change))
+        Ok(tally.finish(self.has_earlier_change(tenant, breach).await?))
     }
 
     /// Counts all people and conversations of a tenant whose keys still exist.
@@ -179,11 +205,14 @@ impl AccountabilityService {
             }
             _ => self.context.barrier_of_all().await?,
         }
-        let mut rows = Rows::new(read.name.owner, Collection::Access);
         let start = position.split_first_chunk::<16>();
-        rows.after = start.map(|(owner, id)| RecordName::new(Collection::Access, Kid(*owner), id));
+        let after = start.map(|(owner, id)| RecordName::new(Collection::Access, Kid(*owner), id));
+        let mut rows = self.rows_of(read.name.owner, &read.value, after).await?;
         let mut found = Vec::<(Kid, AffectedPerson)>::new();
-        while let Some(batch) = self.next_in_scope(&mut rows, &read.value, &mut true).await? {
+        while let Some(batch) = self
+            .next_in_scope(&mut rows, read.name.owner, &read.value)
+            .await?
+        {
             for (owner, entry) in batch {
                 // The tenant owns the counts of erasures.
                 if owner == read.name.owner {
@@ -197,7 +226,7 @@ impl AccountabilityService {
                 }
             }
             if let Some(last) = rows
-                .after
+                .last
                 .as_ref()
                 .filter(|_| found.len() >= PEOPLE_MAX || rows.scanned >= SCAN_MAX)
             {
@@ -222,7 +251,6 @@ mod tests {
     use eunoe_chat::wire::timestamp;
     use eunoe_proto::accountability::Breach;
     use eunoe_proto::record::ChangeKind;
-    use eunoe_types::TimeMs;
 
     use super::*;
 

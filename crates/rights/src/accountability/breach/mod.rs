@@ -3,6 +3,7 @@
 pub mod deadline;
 mod drafts;
 mod extent;
+mod ledger_rows;
 mod register;
 mod report;
 mod tally;

@@ -7,6 +7,7 @@ use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_proto::rights::CaseKind;
 use eunoe_types::{Kid, TimeMs};
 
+use super::Awaited;
 use super::store::reviewer_name;
 use crate::rights::RightsService;
 use crate::rights::expiry::has_passed;
@@ -17,9 +18,14 @@ const PAGE: usize = eunoe_types::limits::RECORD_WRITES_MAX / 3;
 
 impl RightsService {
     /// Deletes a tenant's expired cases, unless their person is held or a status still waits for their outcome.
-    pub(in crate::rights) async fn expire_cases(&self, tenant: Kid, now: TimeMs) -> ApiResult<()> {
+    pub(in crate::rights) async fn expire_cases(
+        &self,
+        tenant: Kid,
+        awaited: &mut Option<Awaited>,
+        now: TimeMs,
+    ) -> ApiResult<()> {
         let (groups, records) = (&self.context.groups, self.context.records());
-        let (prefix, mut after, mut awaited) = (RecordName::new(Collection::Case, tenant, []), None, None);
+        let (prefix, mut after) = (RecordName::new(Collection::Case, tenant, []), None);
         loop {
             self.context.keys.barrier().await?;
             let (page, days) = (
@@ -45,10 +51,8 @@ impl RightsService {
                 {
                     continue;
                 }
-                if awaited.is_none() && matches!(case.kind(), CaseKind::Objection | CaseKind::Review) {
-                    awaited = Some(self.awaited_cases(tenant).await?);
-                }
-                if awaited.as_ref().is_none_or(|ids| !ids.contains(&case.id)) {
+                let has_outcome = matches!(case.kind(), CaseKind::Objection | CaseKind::Review);
+                if !(has_outcome && self.is_awaited(tenant, &case.id, awaited).await?) {
                     let names = [
                         name,
                         RecordName::new(Collection::CaseText, person, id),

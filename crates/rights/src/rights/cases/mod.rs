@@ -9,3 +9,5 @@ mod expiry;
 mod settle;
 mod steps;
 pub(super) mod store;
+
+pub(super) use settle::Awaited;

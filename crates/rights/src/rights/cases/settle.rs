@@ -1,12 +1,12 @@
 //! Applies the outcome of a closed objection or review to the statuses that wait for it.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::wire::id16;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::record::{Collection, RecordWrite};
+use eunoe_core::record::{Collection, RecordName, RecordWrite};
 use eunoe_proto::record::Status;
 use eunoe_proto::rights::{Case, CaseKind, CaseOutcome, PurposeDecision, PurposeState};
 use eunoe_types::sabotage::{self, Sabotage};
@@ -16,6 +16,9 @@ use super::store::StoredCase;
 use crate::rights::RightsService;
 use crate::rights::family::Family;
 use crate::rights::scan::TenantRecords;
+
+/// The keys whose statuses waited for each case at one time. A case that is opened later is settled when it is closed.
+pub(in crate::rights) type Awaited = BTreeMap<String, Vec<Kid>>;
 
 /// The error for an attempt to overrule an objection that the controller must obey.
 pub(super) fn objection_binding() -> ApiError {
@@ -112,20 +115,37 @@ impl RightsService {
         Ok(kids)
     }
 
-    /// Returns the ids of the cases whose outcome a status of a tenant waits for.
-    pub(super) async fn awaited_cases(&self, tenant: Kid) -> ApiResult<BTreeSet<String>> {
-        let (mut statuses, mut ids) = (
-            TenantRecords::new(self.context.records(), tenant, Collection::Status),
-            BTreeSet::new(),
-        );
-        while let Some(page) = statuses.next_statuses().await? {
-            ids.extend(
-                page.iter()
-                    .flat_map(|(_, status)| awaited(status))
-                    .map(|(id, _)| id.to_owned()),
+    /// Returns whether a status waits for the outcome of a closed case. Without `known`, it reads all statuses.
+    pub(super) async fn is_awaited(
+        &self,
+        tenant: Kid,
+        id: &str,
+        known: &mut Option<Awaited>,
+    ) -> ApiResult<bool> {
+        let records = self.context.records();
+        if known.is_none() {
+            let (mut statuses, mut found) = (
+                TenantRecords::new(records, tenant, Collection::Status),
+                Awaited::new(),
             );
+            while let Some(page) = statuses.next_statuses().await? {
+                for (kid, status) in &page {
+                    awaited(status).for_each(|(id, _)| found.entry(id.to_owned()).or_default().push(*kid));
+                }
+            }
+            *known = Some(found);
         }
-        Ok(ids)
+        let kids = known.as_ref().and_then(|known| known.get(id));
+        for kid in Reach::Linked
+            .of(records.groups, kids.map_or(&[], Vec::as_slice))?
+            .in_use
+        {
+            let status = records.get::<Status>(&RecordName::new(Collection::Status, kid, []))?;
+            if status.is_some_and(|status| awaited(&status.value).any(|(other, _)| other == id)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Applies a closed case to a person's statuses. Returns the decision, if it makes one.

@@ -1,17 +1,17 @@
 //! Closes conversations that have had no message for a period. Their retention rule then ends them.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use eunoe_chat::storage::version::Version;
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::data::{ConversationOf, ConversationRow, ConversationState, HeadOf, HeadRow, HeadsAfter};
+use eunoe_core::data::{ConversationState, HeadOf, HeadRow};
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::record::Unused;
 use eunoe_types::{ConversationId, Kid, Seq, TimeMs};
 use futures::future::join_all;
 
-use super::{PAGE, has_passed, unless_fault};
+use super::schedule::NEXT_PASS;
+use super::{has_passed, unless_fault};
 use crate::clearance::{Cause, Clearance};
 use crate::rights::RightsService;
 
@@ -22,87 +22,103 @@ const CONCURRENT: usize = 64;
 /// How long a conversation must stay unchanged after it was found. An import appends messages with old times.
 const QUIET: Duration = Duration::from_secs(5);
 
-impl RightsService {
-    /// Closes the idle conversations of the tenants with these periods.
-    pub(super) async fn close_idle(&self, days: &BTreeMap<Kid, u32>, now: TimeMs) -> ApiResult<()> {
-        self.context.barrier_of_all().await?;
-        let mut found = Vec::new();
-        for group in self.context.groups.data() {
-            let mut after = None;
-            loop {
-                let page = group.ask(HeadsAfter { after, rows: PAGE }).await?;
-                let Some((last, _)) = page.last() else { break };
-                after = Some(*last);
-                let queries = Vec::from_iter(page.iter().map(|(id, _)| (HeadOf(*id), ConversationOf(*id))));
-                let days = |tenant| Ok(days.get(&tenant).copied().unwrap_or_default());
-                for (conversation, rows) in page.into_iter().zip(group.ask_all(&queries).await?) {
-                    if self.is_idle(conversation, rows, now, days).await? {
-                        found.push(conversation);
-                    }
+/// A conversation of a tenant with an idle period.
+#[derive(Clone, Copy)]
+pub(super) struct Candidate {
+    pub(super) id: ConversationId,
+    pub(super) tenant: Kid,
+    pub(super) days: u32,
+}
+
+/// The idle conversations that a pass has found and not closed yet, each with its last message.
+#[derive(Default)]
+pub(super) struct Idle(Vec<(Candidate, Seq)>);
+
+impl Idle {
+    /// Collects those that are idle. Returns all that are not closed, with the earliest time at which they can be idle.
+    pub(super) async fn examine(
+        &mut self,
+        rights: &RightsService,
+        candidates: Vec<Candidate>,
+        now: TimeMs,
+    ) -> ApiResult<Vec<(Candidate, TimeMs)>> {
+        let mut open = Vec::new();
+        for (group, candidates) in rights.context.groups.by_group(candidates, |it| it.id) {
+            let queries = Vec::from_iter(candidates.iter().map(|it| HeadOf(it.id)));
+            for (it, head) in candidates.into_iter().zip(group.ask_all(&queries).await?) {
+                let Some(head) = head else {
+                    // A key exists before its rows.
+                    open.push((it, NEXT_PASS));
+                    continue;
+                };
+                if rights.is_idle(it, &head, now).await? {
+                    self.0.push((it, head.last_seq));
                 }
-                if found.len() >= BATCH {
-                    self.close_all(std::mem::take(&mut found), now).await?;
+                if head.state == ConversationState::Open {
+                    // An import dates an empty conversation back.
+                    let is_empty = head.last_seq == Seq(0);
+                    open.push((
+                        it,
+                        if is_empty {
+                            NEXT_PASS
+                        } else {
+                            head.last_time.after_days(it.days)
+                        },
+                    ));
                 }
-                tokio::task::yield_now().await;
             }
         }
-        self.close_all(found, now).await
+        if self.0.len() >= BATCH {
+            self.close(rights, now).await?;
+        }
+        Ok(open)
     }
 
-    /// Returns whether a conversation is open, idle since the message `seq` and its last reopening, and not erased.
-    async fn is_idle(
-        &self,
-        (id, seq): (ConversationId, Seq),
-        (head, row): (Option<HeadRow>, Option<ConversationRow>),
-        now: TimeMs,
-        days: impl Fn(Kid) -> ApiResult<u32>,
-    ) -> ApiResult<bool> {
-        let groups = &self.context.groups;
-        let head = head.filter(|head| head.state == ConversationState::Open && head.last_seq == seq);
-        let Some((head, row)) = head.zip(row) else {
-            return Ok(false);
-        };
-        let days = days(row.tenant)?;
-        if !has_passed(head.last_time, days, now) || !groups.is_in_use(id.kid())? {
+    /// Closes those that are still idle.
+    pub(super) async fn close(&mut self, rights: &RightsService, now: TimeMs) -> ApiResult<()> {
+        let mut found = std::mem::take(&mut self.0);
+        found.sort_unstable_by_key(|(it, _)| it.id);
+        found.dedup_by_key(|(it, _)| it.id);
+        if !found.is_empty() {
+            tokio::time::sleep(QUIET).await;
+        }
+        for some in found.chunks(CONCURRENT) {
+            rights.context.barrier_of_all().await?;
+            let closing = some
+                .iter()
+                .map(|(it, seq)| Box::pin(rights.close_if_idle(*it, *seq, now)));
+            join_all(closing).await.into_iter().try_for_each(unless_fault)?;
+        }
+        Ok(())
+    }
+}
+
+impl RightsService {
+    /// Returns whether a conversation is open, idle since its last message and its last reopening, and not erased.
+    async fn is_idle(&self, it: Candidate, head: &HeadRow, now: TimeMs) -> ApiResult<bool> {
+        if head.state != ConversationState::Open
+            || !has_passed(head.last_time, it.days, now)
+            || !self.context.groups.is_in_use(it.id.kid())?
+        {
             return Ok(false);
         }
         let reopened = self
             .context
             .records()
-            .fetch::<Unused>(&RecordName::new(Collection::Unused, id.kid(), []))
+            .fetch::<Unused>(&RecordName::new(Collection::Unused, it.id.kid(), []))
             .await?;
-        Ok(reopened.is_none_or(|it| has_passed(TimeMs(it.value.since_ms), days, now)))
+        Ok(reopened.is_none_or(|mark| has_passed(TimeMs(mark.value.since_ms), it.days, now)))
     }
 
-    async fn close_all(&self, found: Vec<(ConversationId, Seq)>, now: TimeMs) -> ApiResult<()> {
-        if !found.is_empty() {
-            tokio::time::sleep(QUIET).await;
-        }
-        for some in found.chunks(CONCURRENT) {
-            self.context.barrier_of_all().await?;
-            let closed = join_all(
-                some.iter()
-                    .map(|(id, seq)| Box::pin(self.close_if_idle(id, *seq, now))),
-            )
-            .await;
-            closed.into_iter().try_for_each(unless_fault)?;
-        }
-        Ok(())
-    }
-
-    async fn close_if_idle(&self, id: &ConversationId, seq: Seq, now: TimeMs) -> ApiResult<()> {
-        let version = Version::read(&self.context.groups, id).await?;
-        let rows = self
-            .context
-            .groups
-            .of(id)
-            .ask((HeadOf(*id), ConversationOf(*id)))
-            .await?;
-        let Some(tenant) = rows.1.as_ref().map(|row| row.tenant) else {
+    async fn close_if_idle(&self, it: Candidate, seq: Seq, now: TimeMs) -> ApiResult<()> {
+        let (groups, Candidate { id, tenant, .. }) = (&self.context.groups, it);
+        let version = Version::read(groups, &id).await?;
+        let head = groups.of(&id).ask(HeadOf(id)).await?;
+        let Some(head) = head.filter(|head| head.last_seq == seq) else {
             return Ok(());
         };
-        let days = |tenant| Ok(self.expiry_at(tenant, now)?.idle_days);
-        if !self.is_idle((*id, seq), rows, now, days).await? {
+        let days = self.expiry_at(tenant, now)?.idle_days;
+        if !self.is_idle(Candidate { days, ..it }, &head, now).await? {
             return Ok(());
         }
         let Ok(cleared) = Clearance::of(self.context.records(), tenant)
@@ -111,7 +127,7 @@ impl RightsService {
         else {
             return Ok(());
         };
-        let close = cleared.close(self.context.groups.clock().date()?);
-        self.chat.execute(id, version.encode(close)).await.map(drop)
+        let close = cleared.close(groups.clock().date()?);
+        self.chat.execute(&id, version.encode(close)).await.map(drop)
     }
 }

@@ -1,7 +1,9 @@
 //! Ends what no retention rule covers, for the tenants whose policy has an expiry. The control group's leader runs
-//! the passes. Each acts on stored state, so a new leader simply starts one.
+//! the passes. Each acts on stored state, so a new leader simply starts one, which reads all keys of those tenants.
 
 mod idle;
+mod pass;
+mod schedule;
 mod visitors;
 
 use std::collections::BTreeMap;
@@ -13,11 +15,21 @@ use eunoe_proto::policy::Expiry;
 use eunoe_types::{Kid, TimeMs};
 
 use super::RightsService;
+use super::cases::Awaited;
+use pass::Pass;
+use schedule::{Periods, Schedule};
 
-/// Interval between passes, in milliseconds. A pass reads every conversation's head and every person of such a tenant.
+/// Interval between passes, in milliseconds.
 pub(super) const INTERVAL_MS: u64 = 6 * 3_600_000;
 /// Number of records read per batch.
 const PAGE: usize = 256;
+
+/// What a leader remembers between its passes.
+#[derive(Default)]
+pub(super) struct Memory {
+    schedule: Schedule,
+    awaited: BTreeMap<Kid, Option<Awaited>>,
+}
 
 /// Returns for each period the longer one. 0 means indefinitely.
 fn longest(a: Expiry, b: Expiry) -> Expiry {
@@ -30,14 +42,14 @@ fn longest(a: Expiry, b: Expiry) -> Expiry {
 }
 
 /// Logs the failure of one part of a pass, so that the others still run.
-fn unless_fault(result: ApiResult<()>) -> ApiResult<()> {
+fn unless_fault<T: Default>(result: ApiResult<T>) -> ApiResult<T> {
     match result {
         Err(error) if error.fault.is_none() => {
             tracing::warn!(
                 reason = error.reason,
                 "an expiry failed; the next pass repeats it"
             );
-            Ok(())
+            Ok(T::default())
         }
         result => result,
     }
@@ -45,9 +57,9 @@ fn unless_fault(result: ApiResult<()>) -> ApiResult<()> {
 
 impl RightsService {
     /// Runs one pass for all tenants.
-    pub(super) async fn expire(&self, now: TimeMs) -> ApiResult<()> {
+    pub(super) async fn expire(&self, memory: &mut Memory, now: TimeMs) -> ApiResult<()> {
         unless_fault(Box::pin(self.notifier.delete_void()).await)?;
-        let (control, mut after, mut idle_days) = (self.context.groups.control(), None, BTreeMap::new());
+        let (control, mut after, mut periods) = (self.context.groups.control(), None, BTreeMap::new());
         loop {
             let page = control
                 .with_view(|view| record::scan_all(view, Collection::Settings, after.as_ref(), PAGE))??;
@@ -56,21 +68,30 @@ impl RightsService {
             for tenant in page.into_iter().map(|(name, _)| name.owner) {
                 let expiry = self.expiry_at(tenant, now)?;
                 if expiry.case_days > 0 {
-                    unless_fault(Box::pin(self.expire_cases(tenant, now)).await)?;
+                    let awaited = memory.awaited.entry(tenant).or_default();
+                    unless_fault(Box::pin(self.expire_cases(tenant, awaited, now)).await)?;
                 }
-                if expiry.visitor_days > 0 {
-                    unless_fault(Box::pin(self.expire_visitors(tenant, now)).await)?;
-                }
-                if expiry.idle_days > 0 {
-                    idle_days.insert(tenant, expiry.idle_days);
+                let (idle, visitor) = (expiry.idle_days, expiry.visitor_days);
+                if idle > 0 || visitor > 0 {
+                    periods.insert(tenant, Periods { idle, visitor });
                 }
             }
             tokio::task::yield_now().await;
         }
-        match idle_days.is_empty() {
-            true => Ok(()),
-            false => Box::pin(self.close_idle(&idle_days, now)).await,
+        let schedule = std::mem::take(&mut memory.schedule);
+        if periods.is_empty() {
+            self.context.changed_keys.stop();
+            return Ok(());
         }
+        let pass = Pass {
+            rights: self,
+            periods,
+            now,
+            schedule,
+            idle: idle::Idle::default(),
+        };
+        memory.schedule = Box::pin(pass.run()).await?;
+        Ok(())
     }
 
     /// Returns the periods that apply. Like a retention rule, a shorter one waits a day, in which it can be corrected.

@@ -9,7 +9,7 @@ use eunoe_crypto::KeyKind;
 use eunoe_proto::record::Unused;
 use eunoe_types::{ErasureId, Kid, TimeMs};
 
-use super::{PAGE, has_passed, unless_fault};
+use super::{PAGE, has_passed};
 use crate::clearance::{Cause, Clearance};
 use crate::rights::RightsService;
 use crate::rights::erasing::Order;
@@ -18,51 +18,46 @@ use crate::rights::inventory::{self, Owner, Purpose};
 /// Seconds for which the erasure of an unused person can be cancelled.
 const RECHECK_S: u32 = 30;
 
-impl RightsService {
-    /// Marks or erases each of a tenant's people.
-    pub(super) async fn expire_visitors(&self, tenant: Kid, now: TimeMs) -> ApiResult<()> {
-        let (groups, mut after) = (&self.context.groups, None);
-        loop {
-            self.context.barrier_of_all().await?;
-            let page = groups
-                .control()
-                .with_view(|view| control::children(view, &tenant, after.as_ref()))??;
-            let Some((last, _)) = page.last() else {
-                return Ok(());
-            };
-            after = Some(*last);
-            for (kid, _) in page {
-                if groups
-                    .key_state(&kid)?
-                    .is_some_and(|key| key.kind == KeyKind::Subject.tag())
-                    && groups.is_in_use(kid)?
-                {
-                    unless_fault(Box::pin(self.expire_visitor(tenant, kid, now)).await)?;
-                }
-                tokio::task::coop::consume_budget().await;
-            }
-        }
-    }
+/// What a person has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Activity {
+    /// This conversation, and perhaps others.
+    Conversation(Kid),
+    /// No conversation, and records with this digest.
+    Records(u64),
+}
 
-    async fn expire_visitor(&self, tenant: Kid, kid: Kid, now: TimeMs) -> ApiResult<()> {
+impl RightsService {
+    /// Marks or erases a person. Returns whether a later pass finds them by itself: by their mark, or by the erasure
+    /// of a conversation whose key is their child.
+    pub(super) async fn expire_visitor(&self, tenant: Kid, kid: Kid, now: TimeMs) -> ApiResult<bool> {
         let (records, name) = (
             self.context.records(),
             RecordName::new(Collection::Unused, kid, []),
         );
-        let mut activity = self.activity(kid).await?;
-        if activity.is_some()
-            && Clearance::of(records, tenant)
-                .obstacle(Cause::UnusedVisitor, kid)
-                .await?
-                .is_some()
-        {
-            activity = None;
-        }
-        let write = match (activity, records.fetch::<Unused>(&name).await?) {
-            (None, None) => return Ok(()),
+        let (digest, is_found_again) = match self.activity(kid).await? {
+            Activity::Conversation(key) => (
+                None,
+                records
+                    .groups
+                    .key_state(&key)?
+                    .is_some_and(|key| key.parent == Some(kid)),
+            ),
+            Activity::Records(digest) => {
+                let obstacle = Clearance::of(records, tenant)
+                    .obstacle(Cause::UnusedVisitor, kid)
+                    .await?;
+                (obstacle.is_none().then_some(digest), obstacle.is_none())
+            }
+        };
+        let write = match (digest, records.fetch::<Unused>(&name).await?) {
+            (None, None) => return Ok(is_found_again),
             (None, Some(_)) => RecordWrite::delete(name, Expected::Any),
             (Some(activity), Some(mark)) if mark.value.activity == activity => {
-                return self.erase_if_due(tenant, kid, mark.value, now).await;
+                return self
+                    .erase_if_due(tenant, kid, mark.value, now)
+                    .await
+                    .map(|()| true);
             }
             (Some(activity), _) => {
                 let mark = Unused {
@@ -72,7 +67,7 @@ impl RightsService {
                 records.put(name, &[tenant], Expected::Any, &mark)?
             }
         };
-        records.write_data(vec![write]).await
+        records.write_data(vec![write]).await.map(|()| is_found_again)
     }
 
     async fn erase_if_due(&self, tenant: Kid, kid: Kid, mark: Unused, now: TimeMs) -> ApiResult<()> {
@@ -86,7 +81,7 @@ impl RightsService {
         }
         let has_returned = async || {
             self.context.barrier_of_all().await?;
-            ApiResult::Ok(self.activity(kid).await? != Some(mark.activity))
+            ApiResult::Ok(self.activity(kid).await? != Activity::Records(mark.activity))
         };
         let log_size = groups.control().with_view(control::event_count)??;
         if has_returned().await? {
@@ -128,14 +123,13 @@ impl RightsService {
         Ok(false)
     }
 
-    /// Returns a digest of a person's records, unless they have a conversation.
-    async fn activity(&self, kid: Kid) -> ApiResult<Option<u64>> {
+    async fn activity(&self, kid: Kid) -> ApiResult<Activity> {
         let (groups, records) = (&self.context.groups, self.context.records());
         let mut conversations = Conversations::of(groups, kid);
         while let Some((id, _)) = conversations.next().await? {
             // The erasure of a fenced conversation may be cancelled.
             if !self.is_erased(id.kid())? {
-                return Ok(None);
+                return Ok(Activity::Conversation(id.kid()));
             }
         }
 
@@ -157,7 +151,7 @@ impl RightsService {
                 after = Some(last);
             }
         }
-        Ok(Some(digest))
+        Ok(Activity::Records(digest))
     }
 
     fn is_erased(&self, kid: Kid) -> ApiResult<bool> {

@@ -71,7 +71,7 @@ impl RightsService {
         propose(groups, tenant, RightsAction::PlaceHold { id, hold, writes }).await?;
         let pinned = async {
             self.context.keys.barrier().await?;
-            pins::extend(groups, tenant).await?;
+            pins::extend(groups, tenant, pins::Scope::Hold(id)).await?;
             let stored = groups
                 .control()
                 .with_view(|view| control::hold(view, &tenant, &id))??;
@@ -80,7 +80,7 @@ impl RightsService {
                 deferred.extend(Box::pin(defer_waiting(self, tenant_id, *id)).await?);
             }
             if !deferred.is_empty() {
-                pins::extend(groups, tenant).await?;
+                pins::extend(groups, tenant, pins::Scope::Hold(id)).await?;
                 erasures = pins::settle(groups, tenant, target).await?;
             }
             ApiResult::Ok(PlaceHoldResponse {

@@ -7,16 +7,26 @@ use eunoe_chat::records::Records;
 use eunoe_chat::storage::held;
 use eunoe_chat::storage::scan::{self, Conversations, SealedMessage};
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::data::{Profile, VersionsUnderKey};
+use eunoe_core::data::{ConversationOf, ConversationRow, Profile, VersionsUnderKey};
 use eunoe_core::record::{Expected, RecordWrite};
 use eunoe_core::{StateView, control};
-use eunoe_types::{Fault, Kid, RetentionClass, limits};
+use eunoe_types::{ConversationId, Fault, Kid, RetentionClass, limits};
 
 use crate::clearance::{Cause, Clearance, Obstacle};
 
-/// The day keys that need no more work, each with the number of holds that its tenant had released by then, and
-/// with the restricted people whose data is left.
-pub(crate) type Done = BTreeMap<(Kid, u64), BTreeSet<Kid>>;
+/// The day keys whose data was removed, apart from what is left.
+pub(crate) type Done = BTreeMap<Kid, Left>;
+
+/// What holds and restrictions have kept under a day key.
+#[derive(Clone, Default)]
+pub(crate) struct Left {
+    /// The number of holds that the tenant had released by then.
+    releases: u64,
+    /// The restricted people who have data under it.
+    people: BTreeSet<Kid>,
+    /// The conversations that may have messages under it.
+    conversations: Vec<ConversationId>,
+}
 
 /// Returns a tenant's day keys in use whose period has ended, with the number of holds that it has released.
 fn expired_keys(view: &dyn StateView, tenant: &Kid) -> Result<Vec<(Kid, u64)>, Fault> {
@@ -54,16 +64,24 @@ pub(crate) async fn remove_unkept(records: Records<'_>, before: &Done) -> ApiRes
     while let Some((tenant, _)) = control.with_view(|view| control::next_bucket_class(view, after))?? {
         after = Some((tenant, RetentionClass(limits::RETENTION_CLASSES_MAX - 1)));
         let mut clearance = Clearance::of(records, tenant);
-        for key @ (day, _) in control.with_view(|view| expired_keys(view, &tenant))?? {
+        for (day, releases) in control.with_view(|view| expired_keys(view, &tenant))?? {
             let is_restricted = |kid: &Kid| clearance.is_restricted(*kid).unwrap_or(true);
-            if let Some(people) = before.get(&key).filter(|people| people.iter().all(is_restricted)) {
-                done.insert(key, people.clone());
-            } else if let Err(Obstacle::Hold | Obstacle::Restriction(_)) =
-                clearance.clear(Cause::Retention, day).await?
+            let earlier = before.get(&day);
+            if let Some(left) =
+                earlier.filter(|it| it.releases == releases && it.people.iter().all(is_restricted))
             {
-                let mut people = redact_messages(records, tenant, day).await?;
-                people.extend(delete_records(records, &clearance, day).await?);
-                done.insert(key, people);
+                done.insert(day, left.clone());
+                continue;
+            }
+            let obstacle = match earlier {
+                Some(_) => clearance.obstacle(Cause::Retention, day).await?,
+                None => clearance.clear(Cause::Retention, day).await?.err(),
+            };
+            if let Some(Obstacle::Hold | Obstacle::Restriction(_)) = obstacle {
+                let mut left = redact_day(records, (tenant, day), earlier).await?;
+                left.people
+                    .extend(delete_records(records, &clearance, day).await?);
+                done.insert(day, Left { releases, ..left });
             }
         }
         tokio::task::coop::consume_budget().await;
@@ -71,29 +89,55 @@ pub(crate) async fn remove_unkept(records: Records<'_>, before: &Done) -> ApiRes
     Ok(done)
 }
 
-/// Redacts the messages of a day, and returns the restricted people whose messages are left.
-async fn redact_messages(records: Records<'_>, tenant: Kid, day: Kid) -> ApiResult<BTreeSet<Kid>> {
-    let (groups, mut people) = (records.groups, BTreeSet::new());
+/// Redacts the messages of a day, or only those that an earlier call has left.
+async fn redact_day(
+    records: Records<'_>,
+    (tenant, day): (Kid, Kid),
+    earlier: Option<&Left>,
+) -> ApiResult<Left> {
+    let (groups, mut left) = (records.groups, Left::default());
+    if let Some(earlier) = earlier {
+        for &id in &earlier.conversations {
+            if let Some(row) = groups.of(&id).ask(ConversationOf(id)).await? {
+                redact_messages(records, (tenant, day), (id, &row), &mut left).await?;
+            }
+        }
+        return Ok(left);
+    }
     let mut conversations = Conversations::of(groups, day);
     while let Some((id, row)) = conversations.next().await? {
-        if !groups.is_in_use(id.kid())? || held::is_held(groups, tenant, &id).await? {
-            continue;
-        }
-        let restricted = Clearance::of(records, tenant).restricted_in(id, day).await?;
-        people.extend(&restricted);
+        redact_messages(records, (tenant, day), (id, &row), &mut left).await?;
+    }
+    Ok(left)
+}
+
+/// Redacts a conversation's messages of a day, and notes what must stay.
+async fn redact_messages(
+    records: Records<'_>,
+    (tenant, day): (Kid, Kid),
+    (id, row): (ConversationId, &ConversationRow),
+    left: &mut Left,
+) -> ApiResult<()> {
+    let groups = records.groups;
+    if !groups.is_in_use(id.kid())? || held::is_held(groups, tenant, &id).await? {
+        left.conversations.push(id);
+        return Ok(());
+    }
+    let restricted = Clearance::of(records, tenant).restricted_in(id, day).await?;
+    if !restricted.is_empty() {
+        left.people.extend(&restricted);
+        left.conversations.push(id);
         if row.profile == Profile::Support
-            && !restricted.is_empty()
             && restricted.contains(&scan::served_person(groups, &id, row.principal).await?)
         {
-            continue;
+            return Ok(());
         }
-        let must_go = |message: &SealedMessage<'_>| {
-            let needs = |kid: &Kid| message.keys.iter().any(|refs| refs.contains(*kid));
-            Ok(needs(&day) && !restricted.iter().any(needs) && !restricted.contains(&message.author.kid))
-        };
-        scan::redact(groups, tenant, &id, &must_go).await?;
     }
-    Ok(people)
+    let must_go = |message: &SealedMessage<'_>| {
+        let needs = |kid: &Kid| message.keys.iter().any(|refs| refs.contains(*kid));
+        Ok(needs(&day) && !restricted.iter().any(needs) && !restricted.contains(&message.author.kid))
+    };
+    scan::redact(groups, tenant, &id, &must_go).await.map(drop)
 }
 
 /// Deletes the records of a day, and returns the restricted people whose attributes are left. A hold covers none.

@@ -97,6 +97,8 @@ pub(super) struct Node {
     protocol: Protocol,
     issuer: Issuer,
     methods: Vec<MethodDescriptor>,
+    /// How far its clock is ahead.
+    pub(super) days_ahead: u32,
 }
 
 impl Node {
@@ -111,6 +113,7 @@ impl Node {
             protocol,
             issuer,
             methods,
+            days_ahead: 0,
         }
     }
 

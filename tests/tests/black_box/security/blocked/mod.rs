@@ -4,6 +4,7 @@
 
 mod calls;
 mod person;
+mod read_costs;
 mod references;
 mod requests;
 mod states;
@@ -103,6 +104,10 @@ async fn no_rpc_serves_blocked_data_as_json() {
 
 /// Starts a node. The directory has its issuer's keys.
 async fn start(protocol: Protocol) -> (Cluster, Node, tempfile::TempDir) {
+    start_with(protocol, Setup::default()).await
+}
+
+async fn start_with(protocol: Protocol, setup: Setup) -> (Cluster, Node, tempfile::TempDir) {
     let keys = tempfile::tempdir().unwrap();
     let (issuer, table) = Issuer::publish(&keys.path().join("jwks.json"));
     let cluster = Cluster::start_with(Setup {
@@ -110,7 +115,7 @@ async fn start(protocol: Protocol) -> (Cluster, Node, tempfile::TempDir) {
         data_groups: Some(1),
         tables: format!("{table}country_claim = \"country\"\n"),
         arguments: crate::erasure::URGENT_REKEYS_ONLY,
-        ..Setup::default()
+        ..setup
     })
     .await;
     cluster.until_newest_version(1).await;

@@ -74,7 +74,7 @@ const PREREQUISITES: [(&[&str], &str, &str, &str); 8] = [
 ];
 
 pub(super) struct Person<'a> {
-    node: &'a Node,
+    pub(super) node: &'a Node,
     pub(super) state: State,
     number: usize,
     /// The values of request fields that earlier responses provided.

@@ -8,6 +8,8 @@ use prost_reflect::{
 
 use super::person::{Canary, Person};
 
+const DAY: Duration = Duration::from_secs(86_400);
+
 /// The value of a field, whatever its type.
 #[derive(Clone)]
 pub(super) enum Fill {
@@ -75,6 +77,10 @@ struct Request<'a> {
 }
 
 impl Request<'_> {
+    fn now(&self) -> SystemTime {
+        SystemTime::now() + self.person.node.days_ahead * DAY
+    }
+
     /// Returns the id that an earlier call about the person gave for a field.
     fn known(&self, name: &str) -> Fill {
         let found = self.person.ids.iter().find(|(field, _)| *field == name);
@@ -88,7 +94,7 @@ impl Request<'_> {
         {
             return fill.clone();
         }
-        let (person, day) = (self.person, Duration::from_secs(86_400));
+        let (person, now) = (self.person, self.now());
         match (self.method, parent, field) {
             ("CreateConversation" | "StartConversation", _, "request_id") => {
                 Fill::Text(person.canary(Canary::Reference))
@@ -112,7 +118,7 @@ impl Request<'_> {
             ("AddParticipant", _, "kind") | (_, _, "scope") => Fill::Number(2),
             ("RecordConsent" | "WithdrawConsent", _, "purpose") => Fill::text("offers"),
             ("PutRetention", _, "retention_class") | (_, "document", "title" | "party") => Fill::Any,
-            ("OpenBreach", _, "since_time") | (_, _, "issue_time") => Fill::time(SystemTime::now() - day),
+            ("OpenBreach", _, "since_time") | (_, _, "issue_time") => Fill::time(now - DAY),
             ("WriteBack", _, "attributes") | (_, _, "chunk") => Fill::text("x"),
             ("FindSubjects", _, "query") => Fill::Text(person.canary(Canary::Attribute)),
             ("WatchInbox", _, "position") => self.known("position"),
@@ -132,7 +138,7 @@ impl Request<'_> {
             (_, _, "query") => Fill::text("hello"),
             (_, _, "content_type") => Fill::text("text/plain"),
             (_, _, "sha256") => Fill::Text("x".repeat(32)),
-            (_, _, "review_time") => Fill::time(SystemTime::now() + 30 * day),
+            (_, _, "review_time") => Fill::time(now + 30 * DAY),
             (_, _, "after_seq") => Fill::Number(0),
             (_, _, "seq" | "size" | "version" | "notice_version") | (_, "subscribe", "id") => Fill::Number(1),
             (_, _, "message_days" | "page_size") => Fill::Number(200),

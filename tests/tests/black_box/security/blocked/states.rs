@@ -1,7 +1,7 @@
 //! The states in which a person's data must not be served, and to whom.
 
 use eunoe_proto::policy::{
-    Controller, LegalBasis, Notice, ProcessingPolicy, Purpose, Recipient, TokenWrites,
+    Controller, Expiry, LegalBasis, Notice, ProcessingPolicy, Purpose, Recipient, TokenWrites,
 };
 
 use super::calls::Credential;
@@ -180,6 +180,11 @@ impl State {
                 ..TokenWrites::default()
             }),
             purposes,
+            expiry: Some(Expiry {
+                idle_days: 400,
+                visitor_days: 400,
+                case_days: 1,
+            }),
             ..ProcessingPolicy::default()
         }
     }

@@ -38,6 +38,17 @@ fn pending(txn: &Txn<'_>) -> Result<PendingRow, Fault> {
     found.ok_or_else(|| Fault::broken("the pending epoch has no list of keys and pages"))
 }
 
+/// Returns the parents of the keys that the attempt in progress will erase. Erased keys no longer name them.
+pub(crate) fn parents_of_pending(txn: &Txn<'_>) -> Result<Vec<Kid>, Fault> {
+    let mut parents = Vec::new();
+    if let Some(pending) = txn.decoded(&PendingRow::key(), PendingRow::decode)? {
+        for kid in &pending.keys {
+            parents.extend(key_state(txn, kid)?.and_then(|key| key.parent));
+        }
+    }
+    Ok(distinct(&parents))
+}
+
 /// Starts a re-key attempt and aborts any attempt in progress.
 pub(crate) fn start(txn: &mut Txn<'_>, new: &StartEpoch) -> Result<Answer, Fault> {
     let Some(mut row) = epoch(txn)? else {
