@@ -40,7 +40,7 @@ use crate::replicas::local::{self, LocalReplicas};
 use crate::replicas::{balancer, disk, split};
 use crate::residency::transfers::TransferPolicy;
 use crate::residency::{latency, placement};
-use crate::retention::{compaction, expiry, purge, upload_gc};
+use crate::retention::{compaction, expiry, obsolete_tables, purge, upload_gc};
 use crate::scrub;
 use crate::services::Services;
 
@@ -263,6 +263,7 @@ impl Node {
         shared.spawn(custodian::destroy_old_roots(Arc::clone(shared)));
         shared.spawn(custodian::sweep_keyring(Arc::clone(shared)));
         shared.spawn(compaction::compact(Arc::clone(shared), self.raft.clone()));
+        shared.spawn(obsolete_tables::free(Arc::clone(shared)));
         if shared.config.recovery {
             return Ok(());
         }

@@ -2,6 +2,7 @@
 
 pub(crate) mod compaction;
 pub(crate) mod expiry;
+pub(crate) mod obsolete_tables;
 pub(crate) mod purge;
 mod rewrite;
 mod trimmed;

@@ -173,7 +173,7 @@ pub(super) async fn free_space(shared: &NodeContext) -> Result<(), NodeError> {
 }
 
 /// Waits for as long as a backup or a transfer to another node holds old tables.
-async fn renew_snapshot(shared: &NodeContext, group: &GroupHandle) -> Result<(), StepError> {
+pub(super) async fn renew_snapshot(shared: &NodeContext, group: &GroupHandle) -> Result<(), StepError> {
     let at = new_position(shared, group).await?;
     let renewed = timeout(RENEWAL_TIMEOUT, group.renew_snapshot(at)).await;
     Ok(renewed.map_err(|_| StepError::TooLong)??)

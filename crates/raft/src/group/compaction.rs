@@ -54,6 +54,12 @@ impl GroupHandle {
         self.old_files_deleted().await
     }
 
+    /// Returns the size of the obsolete tables that the current snapshot retains. Blocks.
+    pub fn obsolete_bytes(&self) -> u64 {
+        let current = self.inner.snapshots.current();
+        current.map_or(0, |snapshot| snapshot.on_disk().obsolete_bytes())
+    }
+
     async fn snapshot_up_to(&self, at: LogPosition) -> Result<(), ReadError> {
         while self
             .status()

@@ -120,6 +120,17 @@ impl Snapshot {
         self.manifest.bytes()
     }
 
+    /// The size of the tables that nothing but this snapshot keeps on the disk, because compactions have replaced them.
+    pub fn obsolete_bytes(&self) -> u64 {
+        let (dir, files) = (self.state_dir(), self.manifest.files.iter());
+        let tables = files.filter(|file| file.name.ends_with(IMMUTABLE_SUFFIX));
+        let is_last_link = |name| fs::metadata(dir.join(name)).is_ok_and(|file| file.nlink() == 1);
+        tables
+            .filter(|file| is_last_link(&file.name))
+            .map(|file| file.bytes)
+            .sum()
+    }
+
     /// Returns the files' contents in chunks of at most `chunk_bytes`, read on demand.
     pub fn chunks(&self, chunk_bytes: usize) -> Chunks<&Self> {
         Chunks::new(self, chunk_bytes)

@@ -260,3 +260,26 @@ fn the_manifest_never_changes() {
     assert_eq!(hex::encode(manifest.encode()), golden);
     assert_eq!(Manifest::decode(&unhex(golden)).unwrap(), manifest);
 }
+
+#[test]
+fn tables_are_obsolete_once_a_compaction_has_replaced_them() {
+    use crate::rocks::{RocksOptions, RocksStates};
+
+    let root = tempfile::tempdir().unwrap();
+    let states = RocksStates::new(root.path(), &RocksOptions::default()).unwrap();
+    let engine = states.open(GroupId(1)).unwrap();
+    let rows = || {
+        (1..=50u8)
+            .map(|row| (vec![row], Some(vec![row; 1_000])))
+            .collect()
+    };
+    engine.commit(rows(), b"7").unwrap();
+    let built = build(&engine, &states.snapshot_dir(GroupId(1)), NAME, b"").unwrap();
+    assert_eq!(built.obsolete_bytes(), 0);
+    engine.commit(rows(), b"8").unwrap();
+    engine.rewrite(&[0], &[0xff, 0xff]).unwrap();
+    while !engine.non_live_files().unwrap().is_empty() {
+        std::thread::yield_now();
+    }
+    assert!((50_000..built.bytes()).contains(&built.obsolete_bytes()));
+}

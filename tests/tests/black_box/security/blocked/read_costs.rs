@@ -30,7 +30,7 @@ const JOBS: &str = "\
     disk::probe_others disk::watch drain::step_down_while_suspended driver::drive egress::report_egress \
     expiry::expire_periodically first_share_keys::record flush::run index::run jobs::run keeper::keep_time \
     key_registration::register latency::measure lease::enforce_expiry lease::keep_renewed load::sample \
-    members::follow_table node::unseal_unless_rolled_back placement::follow_members presence::run \
+    members::follow_table node::unseal_unless_rolled_back obsolete_tables::free placement::follow_members presence::run \
     purge::purge readiness::watch reload::poll_files removed::watch \
     report::report_destination resume::resume_changes screen::run send::announce_quarantines \
     send::report_findings services::report_health split::follow_table step_down::probe_voters \
