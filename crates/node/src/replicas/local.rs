@@ -13,11 +13,14 @@ use eunoe_core::Machine;
 use eunoe_core::control::{self, GroupPhase, GroupReplicas, ReplicaCommand, ReplicaReport};
 use eunoe_raft::{GroupHandle, RaftNode, ReadError};
 use eunoe_types::{Fault, GroupId};
+use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 
 use super::{BARRIER_TIMEOUT, RETRY, confirmed, end_phase, members, propose, split};
 
 /// Interval between warnings while recovery to the committed index is in progress.
 const RECOVERY_REPORT: Duration = Duration::from_secs(30);
+/// Number of stored replicas that start together.
+const CONCURRENT_STARTS: usize = 8;
 /// The delay after a group could not be loaded from a backup.
 const LOAD_RETRY: Duration = Duration::from_secs(5);
 
@@ -57,14 +60,18 @@ impl LocalReplicas {
         let count = table
             .as_ref()
             .map_or(config.data_groups, |table| table.shards().count());
-        let (has_table, mut replicas) = (table.is_some(), Vec::new());
+        let (has_table, mut starts) = (table.is_some(), Vec::new());
         for id in (1..=count).map(GroupId).filter(|_| !config.recovery) {
             let stored = self.raft.stored(id);
             if stored.has_entries || !(has_table || stored.was_deleted) {
-                replicas.push(self.raft.start_group(id, Arc::clone(&self.machine)).await?);
+                starts.push(self.raft.start_group(id, Arc::clone(&self.machine)));
             }
         }
-        Ok(replicas)
+        // After a crash, each applies the entries that its state had not flushed.
+        Ok(stream::iter(starts)
+            .buffered(CONCURRENT_STARTS)
+            .try_collect()
+            .await?)
     }
 
     /// Follows the table from now on. Without one, it first waits for the replicas to recover, because no other
