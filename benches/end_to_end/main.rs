@@ -3,13 +3,13 @@
 //! compared. Absolute times from different machines are not comparable.
 //!
 //! Arguments select the parts: `calls`, `fences`, `uploads`, `destruction`, `disk`, `expiry`, `growth`,
-//! `purge`, `ledger`, `policy`, `export`, `inbox`, `indexing` and `search`. Without arguments, the first five
-//! run. The last five use single nodes.
+//! `purge`, `ledger`, `policy`, `export`, `inbox`, `indexing`, `search` and `memory`. Without arguments, the first five
+//! run. The last six use single nodes.
 //!
 //! - `EUNOE_BENCH_SECONDS` (default 5): the duration of each case of `calls`.
 //! - `EUNOE_BENCH_PEOPLE` and `EUNOE_BENCH_ERASURES`: the size of `destruction`.
 //! - `EUNOE_BENCH_LOAD`: the background appends per second during `destruction` and other parts.
-//! - `EUNOE_BENCH_MESSAGES`: the size of `expiry`, `growth`, `purge`, `export` and `search`.
+//! - `EUNOE_BENCH_MESSAGES`: the size of `expiry`, `growth`, `purge`, `export`, `search` and `memory`.
 //! - `EUNOE_BENCH_CONVERSATIONS`: the size of the large inbox in `inbox`.
 //! - `EUNOE_BENCH_ROUNDS`: the rounds of `ledger`, `policy`, `inbox`, `indexing` and `search`.
 //! - `EUNOE_BENCH_CALLS`: the calls per round of `policy`, `inbox` and `indexing`.
@@ -26,6 +26,7 @@ mod export;
 mod inbox;
 mod indexing;
 mod ledger;
+mod memory;
 mod policy;
 mod purge;
 mod search;
@@ -44,8 +45,8 @@ use eunoe_harness::cluster::Setup;
 use serde_json::Value;
 
 /// The parts that start their own nodes.
-const SEPARATE: [&str; 7] = [
-    "purge", "policy", "ledger", "export", "inbox", "indexing", "search",
+const SEPARATE: [&str; 8] = [
+    "purge", "policy", "ledger", "export", "inbox", "indexing", "search", "memory",
 ];
 
 #[tokio::main]
@@ -60,7 +61,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     if named.is_empty() {
         eprintln!(
             "skipping `expiry`, which needs differently configured nodes, and `growth`, `purge`, \
-             `policy`, `ledger`, `export`, `inbox`, `indexing` and `search`, which are slow; name them to run them"
+             `policy`, `ledger`, `export`, `inbox`, `indexing`, `search` and `memory`, which are slow; name them to run them"
         );
     }
     let clocks = is_named("expiry").then(Clocks::find).transpose()?;
@@ -141,6 +142,9 @@ async fn separate(
     }
     if is_named("search") {
         Box::pin(search::run(record)).await?;
+    }
+    if is_named("memory") {
+        Box::pin(memory::run(record)).await?;
     }
     Ok(())
 }
