@@ -5,8 +5,8 @@ use std::sync::{Arc, OnceLock};
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::context::NodeContext;
-use eunoe_cluster::context::headroom::Headroom;
 use eunoe_cluster::context::changed_keys::ChangedKeys;
+use eunoe_cluster::context::headroom::Headroom;
 use eunoe_cluster::custody::keys::{BARRIER_TIMEOUT, FENCE_SPREAD, Keys};
 use eunoe_cluster::groups::{DataGroup, Groups};
 use eunoe_cluster::peer::calls::Peers;

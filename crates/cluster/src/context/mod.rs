@@ -2,9 +2,9 @@
 
 pub mod backup_inventory;
 pub mod change_counter;
+pub mod changed_keys;
 pub(crate) mod granted_leases;
 pub mod headroom;
-pub mod changed_keys;
 pub mod quorums;
 pub mod rollback_evidence;
 
@@ -22,9 +22,9 @@ use tokio::sync::{Mutex, mpsc};
 use crate::config::Config;
 use crate::context::backup_inventory::Inventory;
 use crate::context::change_counter::ChangeCounter;
+use crate::context::changed_keys::ChangedKeys;
 use crate::context::granted_leases::GrantedLeases;
 use crate::context::headroom::Headroom;
-use crate::context::changed_keys::ChangedKeys;
 use crate::context::quorums::Quorums;
 use crate::context::rollback_evidence::RollbackEvidence;
 use crate::env::{BootClock, SystemEntropy};

@@ -109,7 +109,9 @@ fn effects_of(txn: &Txn<'_>, command: &Command<'_>) -> Result<Vec<Effect>, Fault
         return Ok(vec![Effect::StatusesChanged]);
     }
     if let Command::CreateKeys { keys, .. } = command {
-        return Ok(vec![Effect::KeysChanged(keys.iter().map(|key| key.kid).collect())]);
+        return Ok(vec![Effect::KeysChanged(
+            keys.iter().map(|key| key.kid).collect(),
+        )]);
     }
     let mut effects = vec![Effect::ControlChanged];
     if let Command::SwitchEpoch(_) = command {
