@@ -1,10 +1,13 @@
 //! The time of new content: now, or an original time that an importer states.
 
+use std::collections::BTreeMap;
+
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control;
-use eunoe_types::TimeMs;
+use eunoe_types::{Bucket, TenantId, TimeMs};
+use futures::future::join_all;
 
-use super::ChatService;
+use super::{ChatService, MessageInput};
 use crate::storage::cache::CachedConversation;
 
 /// How far a caller's clock may be ahead. Such a time becomes the present.
@@ -44,5 +47,30 @@ impl ChatService {
             }
         }
         Ok(time)
+    }
+
+    /// Creates the day keys for the stated times of a batch together. Messages are encrypted in order, so each new day
+    /// would otherwise take a Raft round. A message reports its own failure later.
+    pub async fn create_day_keys(&self, tenant: &TenantId, messages: impl Iterator<Item = &MessageInput>) {
+        let stated = messages.filter_map(|message| Some((message.conversation, message.time?)));
+        let times = BTreeMap::from_iter(stated.map(|(id, time)| ((id, time.day()), time)));
+        if times.len() < 2 {
+            return;
+        }
+        let Ok(tenant) = &self.context.known_tenant(tenant).await else {
+            return;
+        };
+        let days = join_all(times.into_iter().map(async |((id, day), time)| {
+            let cached = self.conversations.conversation(tenant, &id, "conversation_id");
+            let cached = cached.await.ok()?;
+            let class = cached.retention;
+            Some((Bucket { class, day }, (cached, time)))
+        }));
+        let days = BTreeMap::from_iter(days.await.into_iter().flatten());
+        join_all(days.into_iter().map(async |(bucket, (cached, time))| {
+            let day = self.content_date(&cached, Some(time))?.day();
+            self.context.keys.bucket(tenant, Bucket { day, ..bucket }).await
+        }))
+        .await;
     }
 }

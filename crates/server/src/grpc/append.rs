@@ -4,14 +4,14 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_chat::chat::{Ack, ChatService, Sequencer};
+use eunoe_chat::chat::{self, Ack, ChatService, Sequencer};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::health::Faults;
 use eunoe_proto::chat::{
     AppendAtomicallyRequest, AppendAtomicallyResponse, AppendResult, MessageInput, StreamAppendRequest,
     StreamAppendResponse, append_result,
 };
-use eunoe_types::{Seq, TenantId, limits};
+use eunoe_types::{ConversationId, Seq, TenantId, limits};
 use futures::future::BoxFuture;
 use futures::stream::FuturesOrdered;
 use futures::{FutureExt, StreamExt, TryFutureExt};
@@ -41,22 +41,27 @@ pub(super) fn result(stored: ApiResult<Ack>, faults: &Faults) -> AppendResult {
     AppendResult { result: Some(result) }
 }
 
-/// Submits one message. A malformed message causes the later ones of its conversation to be rejected.
-async fn submit(sequencer: &mut Sequencer, message: Option<MessageInput>) -> PendingAck {
-    let Some(message) = message else {
-        return std::future::ready(Err(ApiError::invalid("message", "must be set"))).boxed();
-    };
+/// A message that is within the limits, or else the error and the conversation that it names.
+type Parsed = Result<chat::MessageInput, (ApiError, Option<ConversationId>)>;
+
+fn parse(message: Option<MessageInput>) -> Parsed {
+    let message = message.ok_or_else(|| (ApiError::invalid("message", "must be set"), None))?;
     let conversation = input::conversation_id("conversation_id", &message.conversation_id);
-    match input::message(message) {
+    input::message(message).map_err(|error| (error.within("message"), conversation.ok()))
+}
+
+/// Submits one message. A malformed message causes the later ones of its conversation to be rejected.
+async fn submit(sequencer: &mut Sequencer, message: Parsed) -> PendingAck {
+    match message {
         Ok(message) => {
             let stored = sequencer.append(message).await;
             stored.map_err(|error| error.within("message")).boxed()
         }
-        Err(error) => {
-            if let Ok(conversation) = conversation {
+        Err((error, conversation)) => {
+            if let Some(conversation) = conversation {
                 sequencer.reject(conversation);
             }
-            std::future::ready(Err(error.within("message"))).boxed()
+            std::future::ready(Err(error)).boxed()
         }
     }
 }
@@ -74,9 +79,11 @@ pub(super) async fn batch(
         return Err(ApiError::invalid("messages", rule));
     }
     let mut sequencer = chat.sequencer(tenant).await?;
+    let messages = Vec::from_iter(messages.into_iter().map(Some).map(parse));
+    chat.create_day_keys(tenant, messages.iter().flatten()).await;
     let mut stored = FuturesOrdered::new();
     for message in messages {
-        stored.push_back(submit(&mut sequencer, Some(message)).await);
+        stored.push_back(submit(&mut sequencer, message).await);
     }
     let stored: Vec<_> = stored.collect().await;
     let first = stored.iter().find_map(|stored| stored.as_ref().ok());
@@ -162,7 +169,7 @@ impl AppendStream {
                     let message = "the stream has too many conversations with rejected messages";
                     return Err(ApiError::exhausted("STREAM_CONVERSATIONS", message, 0));
                 }
-                let mut submitting = pin!(submit(&mut sequencer, request.message));
+                let mut submitting = pin!(submit(&mut sequencer, parse(request.message)));
                 // A new author may have to wait for a key. Keep acknowledging stored messages in the
                 // meantime.
                 let submitted = loop {

@@ -125,3 +125,19 @@ async fn an_expired_message_does_not_block_its_batch(tenant: &Tenant<'_>) {
         [Ok(1), Err("ALREADY_EXPIRED".into()), Ok(2)]
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_keys_of_imported_days_are_created_in_few_rounds() {
+    const DAYS: u64 = 300;
+    let cluster = start_cluster().await;
+    let tenant = Tenant::new(&cluster, "days");
+    let turns = (1..=DAYS).rev();
+    let turns = turns.map(|days| json!({"from": "visitor", "time": days_ago(days), "text": "hello"}));
+    let chat = json!({"id": "long", "turns": Vec::from_iter(turns)});
+    let file = tenant.write("chats.jsonl", &chat.to_string());
+    let control_entries = async || cluster.status_of(1).await.groups[0].applied;
+    let before = control_entries().await;
+    assert_eq!(tenant.run(&format!("import {file}")).await["messages"], DAYS);
+    let entries = control_entries().await - before;
+    assert!(entries < DAYS / 3, "{entries} entries");
+}
