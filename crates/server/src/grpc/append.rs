@@ -44,6 +44,7 @@ pub(super) fn result(stored: ApiResult<Ack>, faults: &Faults) -> AppendResult {
 /// A message that is within the limits, or else the error and the conversation that it names.
 type Parsed = Result<chat::MessageInput, (ApiError, Option<ConversationId>)>;
 
+#[expect(clippy::result_large_err, reason = "a message is larger than the error")]
 fn parse(message: Option<MessageInput>) -> Parsed {
     let message = message.ok_or_else(|| (ApiError::invalid("message", "must be set"), None))?;
     let conversation = input::conversation_id("conversation_id", &message.conversation_id);
