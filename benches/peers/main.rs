@@ -8,7 +8,7 @@
 //! benches/README.md describes the live chat and the `EUNOE_BENCH_*` settings. `EUNOE_ETCD`,
 //! `EUNOE_NATS_SERVER`, `EUNOE_REDIS_SERVER` and `EUNOE_POSTGRES_BIN` locate the servers; `make bench-peers`
 //! installs them. The argument `training` runs the load for profile-guided optimisation instead,
-//! `quick` the live chat at one rate, and `scale` that on 3, 6 and 9 nodes.
+//! `quick` the live chat at one rate, `scale` that on 3, 6 and 9 nodes, and `backups` that with scheduled backups.
 
 mod disk;
 mod etcd;
@@ -48,6 +48,9 @@ async fn main() -> Result<(), Failure> {
     }
     if std::env::args().any(|argument| argument == "scale") {
         return Box::pin(live::scale::run(&plan)).await;
+    }
+    if std::env::args().any(|argument| argument == "backups") {
+        return Box::pin(live::backups::run(&plan)).await;
     }
     let mut arguments = std::env::args().skip_while(|argument| argument != "quick");
     if arguments.next().is_some() {

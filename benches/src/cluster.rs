@@ -204,6 +204,13 @@ impl Cluster {
         self.pids = pids_of(&self.harness);
     }
 
+    /// Gives every node these tables, from its next start on.
+    pub fn set_tables(&self, tables: &str) {
+        for node in self.harness.nodes() {
+            self.harness.set_tables_of(node, tables);
+        }
+    }
+
     /// The nodes' processes.
     pub fn pids(&self) -> &[u32] {
         &self.pids

@@ -513,6 +513,25 @@ tests:
             exp_annotations:
               summary: "A node's backup destination lacks the last export of the key trees. The nodes' destinations differ, or files were lost."
 
+  # The backups of one cluster stop, and the other has no schedule.
+  - interval: 1m
+    input_series:
+      - series: 'eunoe_backup_data_age_seconds{job="eunoe", instance="one"}'
+        values: '60+60x20'
+      - series: 'eunoe_backup_interval_seconds{job="eunoe", instance="one"}'
+        values: '60x20'
+      - series: 'eunoe_backup_data_age_seconds{job="other", instance="one"}'
+        values: '6000+60x20'
+    alert_rule_test:
+      - alertname: EunoeScheduledBackupsBehind
+        eval_time: 10m
+      - alertname: EunoeScheduledBackupsBehind
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: eunoe}
+            exp_annotations:
+              summary: "The scheduled backups are behind. A restore would lose the messages since the last one."
+
   # One node has not seen the latest backup.
   - interval: 1m
     input_series:

@@ -77,7 +77,8 @@ automation:
   # Raise it to give the Secret RELEASE-operator a new key.
   operatorKeyGeneration: 0
 
-# Scheduled backups to the destination in the `[backup]` table of `config`.
+# A CronJob that writes self-contained backups to the destination in the `[backup]` table of `config`. For continuous
+# backups, which are recommended, set `interval_s = 60` in that table.
 backup:
   # A cron schedule, such as "0 3 * * *".
   schedule: ""
@@ -93,6 +94,8 @@ restore:
   # The names of the backup sets. They default to the newest.
   data: ""
   keys: ""
+  # Instead of `data`: restores the data that was saved by this time, such as "2026-03-04T09:15:00Z".
+  at: ""
   # Loads each data group only onto its replicas, for data that one node cannot hold. Needs `replicas.count`.
   spread: false
 

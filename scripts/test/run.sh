@@ -26,7 +26,7 @@ if selects 'vault::it (standby|transit)::|tests::black_box operations::(outages|
     scripts/tools/openbao.sh version >/dev/null
 fi
 if selects 'backup::it s3::'; then scripts/tools/moto.sh --help >/dev/null; fi
-if selects 'backup::it minio::'; then scripts/tools/minio.sh --version >/dev/null; fi
+if selects 'backup::it minio::|tests::black_box restore::scheduled::minio'; then scripts/tools/minio.sh --version >/dev/null; fi
 # That test starts jq thousands of times. `make test-all` runs it with the system's, like the other tests of the guide.
 if [ "${EUNOE_TESTS:-}" != all ] && selects 'evidence::it foreign::shell::p3_by_hand_a_forged'; then
     EUNOE_FAST_JQ="$(scripts/tools/jq.sh)"

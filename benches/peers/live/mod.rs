@@ -1,5 +1,6 @@
 //! The live chat on Eunoe and on PostgreSQL.
 
+pub(crate) mod backups;
 mod comparison;
 mod competition;
 mod eunoe;

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use eunoe_core::control::BackupSetKind;
 use eunoe_types::Realm;
@@ -43,6 +44,8 @@ pub struct Destination {
     /// Its path, if it is a directory.
     pub(crate) directory: Option<PathBuf>,
     pub(crate) realm: Realm,
+    /// Whether it has answered that it does not implement copies.
+    pub(crate) cannot_copy: Arc<AtomicBool>,
 }
 
 impl Destination {
@@ -54,12 +57,14 @@ impl Destination {
                 root: Path::from_absolute_path(directory).map_err(object_store::Error::from)?,
                 directory: Some(directory.clone()),
                 realm,
+                cannot_copy: Arc::default(),
             },
             DestinationLocation::S3(location) => Self {
                 store: Arc::new(location.client()?),
                 root: Path::from(location.prefix.as_str()),
                 directory: None,
                 realm,
+                cannot_copy: Arc::default(),
             },
         })
     }

@@ -13,6 +13,8 @@
 //! <kind>/<name>/MANIFEST            written last: a backup set without it is unfinished and is never restored;
 //!                                   replaced first when the backup set is removed
 //! ```
+//!
+//! Scheduled sets share their files, and have another layout (`series`).
 #![forbid(unsafe_code)]
 
 mod destination;
@@ -23,12 +25,16 @@ mod listing;
 mod manifest;
 mod removal;
 mod s3;
+mod series;
 mod transfer;
 mod unchanged;
+mod upload_id;
 
 pub use destination::{Destination, DestinationLocation};
 pub use error::BackupError;
 pub use listing::{ListedBackupSet, newest_if_damaged};
-pub use manifest::{Header, Part, SetManifest};
+pub use manifest::{Header, Part, SetManifest, Shared, SharedPart};
 pub use s3::{KeyFiles, KeyId, S3Credentials, S3Location, read_secret};
+pub use series::{Base, Removal, SeriesContents, SeriesIndex};
 pub use transfer::{Source, Stored, WrittenBackupSet};
+pub use upload_id::UploadId;

@@ -16,6 +16,7 @@ use sha2::{Digest as _, Sha256};
 use crate::destination::{MANIFEST, REALM, is_own_entry};
 use crate::error::in_directory;
 use crate::removal::REMOVED;
+use crate::series::SetName;
 use crate::{BackupError, Destination, Header, SetManifest};
 
 /// The maximum number of a realm's backup sets of one kind to list, newest first.
@@ -24,6 +25,9 @@ const SETS_MAX: usize = 1_000;
 const NAMES_MAX: usize = 100_000;
 /// The maximum size of a manifest.
 const MANIFEST_BYTES_MAX: u64 = 64 << 20;
+
+/// The name of a backup set, and of its manifest if it is scheduled.
+type AnyName = (String, Option<SetName>);
 
 /// A backup set found at a destination.
 #[derive(Clone, Debug, Default)]
@@ -39,6 +43,8 @@ pub struct ListedBackupSet {
     pub is_removed: bool,
     /// Whether neither a manifest nor a realm file shows whose it is.
     pub has_unknown_realm: bool,
+    /// Whether it shares its files, so that only the schedule prunes it.
+    pub is_scheduled: bool,
 }
 
 /// Returns the name of a damaged backup set that is newer than every complete one. `sets` are of one kind,
@@ -63,9 +69,9 @@ impl Destination {
     /// Whether the destination has the complete backup set of this export of the key trees.
     pub async fn has_export(&self, export: ExportRow) -> Result<bool, BackupError> {
         let kind = BackupSetKind::Keys;
-        for name in self.names(kind).await? {
-            if Header::parse_name(&name).is_some_and(|(created, _)| created == export.time)
-                && let Some((set, _)) = self.find(kind, name).await?.and_then(|set| set.manifest)
+        for name in self.with_scheduled(kind, self.names(kind).await?).await? {
+            if Header::parse_name(&name.0).is_some_and(|(created, _)| created == export.time)
+                && let Some((set, _)) = self.find_any(kind, name).await?.and_then(|set| set.manifest)
                 && (set.header.epoch, set.header.control_index) == (export.epoch, export.index)
             {
                 return Ok(true);
@@ -87,13 +93,39 @@ impl Destination {
         count: usize,
     ) -> Result<Vec<ListedBackupSet>, BackupError> {
         let mut found = Vec::new();
-        for name in self.names_with_files(kind).await?.into_iter().rev() {
+        let names = self
+            .with_scheduled(kind, self.names_with_files(kind).await?)
+            .await?;
+        for name in names.into_iter().rev() {
             if found.len() == count {
                 break;
             }
-            found.extend(self.find(kind, name).await?);
+            found.extend(self.find_any(kind, name).await?);
         }
         Ok(found)
+    }
+
+    async fn with_scheduled(
+        &self,
+        kind: BackupSetKind,
+        names: BTreeSet<String>,
+    ) -> Result<BTreeSet<AnyName>, BackupError> {
+        let scheduled = self.scheduled(kind).await?.into_iter();
+        let scheduled = scheduled.map(|set| (set.name.clone(), Some(set)));
+        Ok(scheduled
+            .chain(names.into_iter().map(|name| (name, None)))
+            .collect())
+    }
+
+    async fn find_any(
+        &self,
+        kind: BackupSetKind,
+        name: AnyName,
+    ) -> Result<Option<ListedBackupSet>, BackupError> {
+        match name {
+            (_, Some(scheduled)) => self.find_scheduled(kind, &scheduled).await,
+            (name, None) => self.find(kind, name).await,
+        }
     }
 
     /// Whether the destination has a backup set of another realm.
@@ -169,11 +201,12 @@ impl Destination {
                 is_damaged: bytes.is_some() && !is_removed,
                 is_removed,
                 has_unknown_realm: named.is_none(),
+                is_scheduled: false,
             }))
     }
 
     /// Reads a file if it exists. One that is too large for a manifest reads as empty.
-    async fn read(&self, path: &Path) -> Result<Option<Bytes>, BackupError> {
+    pub(crate) async fn read(&self, path: &Path) -> Result<Option<Bytes>, BackupError> {
         match self.store.get(path).await {
             Ok(got) if got.meta.size > MANIFEST_BYTES_MAX => Ok(Some(Bytes::new())),
             Ok(got) => Ok(Some(got.bytes().await?)),

@@ -1,18 +1,20 @@
 //! The manifest of a backup set, format version 1: `version · kind · header · number of parts · (group ·
 //! index · manifest of its snapshot)… · SHA-256 of all before`. Version 2 is only for data whose groups were split,
-//! and has `number of splits · the group that was split…` after the parts.
+//! and has `number of splits · the group that was split…` after the parts. Version 3 is for scheduled sets. It always has the
+//! splits, and then `upload · end time · for each part: node · time · the upload of each file`.
 
 use eunoe_core::ShardMap;
 use eunoe_core::control::BackupSetKind;
-use eunoe_store::snapshot::Manifest;
+use eunoe_store::snapshot::{FileEntry, Manifest};
 use eunoe_types::limits::DATA_GROUPS_MAX;
 use eunoe_types::{DecodeError, Decoder, Encoder, GroupId, Incarnation, NodeId, Realm, TimeMs};
 use sha2::{Digest as _, Sha256};
 
-use crate::BackupError;
+use crate::{BackupError, UploadId};
 
 const VERSION: u8 = 1;
 const VERSION_WITH_SPLITS: u8 = 2;
+const VERSION_SHARED: u8 = 3;
 const HASH_BYTES: usize = 32;
 /// The maximum number of groups in one backup set.
 const PARTS_MAX: usize = DATA_GROUPS_MAX as usize;
@@ -59,9 +61,87 @@ pub struct SetManifest {
     pub parts: Vec<Part>,
     /// The data groups that had been split, in that order. Empty for key trees.
     pub splits: Vec<GroupId>,
+    /// Where the files of a scheduled set are. `None` if the set has its own.
+    pub shared: Option<Shared>,
+}
+
+/// What a scheduled set has in addition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Shared {
+    /// The attempt that wrote it.
+    pub upload: UploadId,
+    /// It has no write that was made after this time.
+    pub finished: TimeMs,
+    /// One for each part.
+    pub parts: Vec<SharedPart>,
+}
+
+/// The origin of a part of a scheduled set.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SharedPart {
+    /// The node whose files it has.
+    pub node: NodeId,
+    /// It has every write that was acknowledged before this time. A part may be older than its set.
+    pub saved: TimeMs,
+    /// For each file, the attempt that uploaded it.
+    pub origins: Vec<UploadId>,
+}
+
+impl Shared {
+    fn encode(&self, e: &mut Encoder) {
+        self.upload.encode(e);
+        e.varint(self.finished.0);
+        for part in &self.parts {
+            e.varint(part.node.0).varint(part.saved.0);
+            part.origins.iter().for_each(|origin| origin.encode(e));
+        }
+    }
+
+    fn decode(d: &mut Decoder<'_>, parts: &[Part]) -> Result<Self, DecodeError> {
+        let (upload, finished) = (UploadId::decode(d)?, TimeMs(d.varint()?));
+        let parts = parts.iter().map(|part| {
+            Ok(SharedPart {
+                node: NodeId(d.varint()?),
+                saved: TimeMs(d.varint()?),
+                origins: part
+                    .snapshot
+                    .files
+                    .iter()
+                    .map(|_| UploadId::decode(d))
+                    .collect::<Result<_, _>>()?,
+            })
+        });
+        Ok(Self {
+            upload,
+            finished,
+            parts: parts.collect::<Result<_, DecodeError>>()?,
+        })
+    }
 }
 
 impl SetManifest {
+    /// The time before which it has every acknowledged write.
+    pub fn saved(&self) -> TimeMs {
+        let parts = self.shared_parts().map(|(_, it)| it.saved);
+        parts.fold(self.header.created, TimeMs::min)
+    }
+
+    /// The time at which a scheduled set was finished. Other sets record only their start.
+    pub fn finished(&self) -> TimeMs {
+        self.shared.as_ref().map_or(self.header.created, |it| it.finished)
+    }
+
+    /// The parts of a scheduled set.
+    pub(crate) fn shared_parts(&self) -> impl Iterator<Item = (&Part, &SharedPart)> {
+        self.parts.iter().zip(self.shared.iter().flat_map(|it| &it.parts))
+    }
+
+    /// The files of a scheduled set, each with the attempt that uploaded it.
+    pub(crate) fn shared_files(&self) -> impl Iterator<Item = (&FileEntry, UploadId)> {
+        self.shared_parts()
+            .flat_map(|(part, it)| part.snapshot.files.iter().zip(it.origins.iter().copied()))
+    }
+
     /// A key that orders backup sets by how many entries they include. The creating nodes' clocks only break
     /// ties.
     pub fn recency(&self) -> (Incarnation, u64, u64, TimeMs) {
@@ -137,22 +217,24 @@ impl SetManifest {
     /// Encodes the manifest.
     pub fn encode(&self) -> Vec<u8> {
         let mut e = Encoder::new();
-        self.header.encode(e.u8(if self.splits.is_empty() {
-            VERSION
-        } else {
-            VERSION_WITH_SPLITS
-        }));
+        let version = match (&self.shared, self.splits.is_empty()) {
+            (Some(_), _) => VERSION_SHARED,
+            (None, false) => VERSION_WITH_SPLITS,
+            (None, true) => VERSION,
+        };
+        self.header.encode(e.u8(version));
         e.varint(self.parts.len() as u64);
         for part in &self.parts {
             e.varint(part.group.0.into()).varint(part.index);
             e.bytes(&part.snapshot.encode());
         }
-        if !self.splits.is_empty() {
+        if version != VERSION {
             e.varint(self.splits.len() as u64);
             for group in &self.splits {
                 e.varint(group.0.into());
             }
         }
+        self.shared.iter().for_each(|shared| shared.encode(&mut e));
         let hash: [u8; HASH_BYTES] = Sha256::digest(e.as_slice()).into();
         e.fixed(&hash);
         e.finish()
@@ -166,7 +248,10 @@ impl SetManifest {
         if Sha256::digest(body)[..] != *hash {
             return Err(refused("its manifest is damaged"));
         }
-        if !matches!(body.first(), Some(&(VERSION | VERSION_WITH_SPLITS))) {
+        if !matches!(
+            body.first(),
+            Some(&(VERSION | VERSION_WITH_SPLITS | VERSION_SHARED))
+        ) {
             return Err(refused("its manifest's version is unknown"));
         }
         let manifest = Self::decode_body(body).map_err(|_| refused("its manifest cannot be decoded"))?;
@@ -200,17 +285,21 @@ impl SetManifest {
                 snapshot: Manifest::decode(d.bytes()?).map_err(|_| DecodeError::Range)?,
             })
         });
-        let parts = parts.collect::<Result<_, DecodeError>>()?;
+        let parts = parts.collect::<Result<Vec<_>, DecodeError>>()?;
         let splits = match version {
             VERSION => Vec::new(),
             _ => d.list(PARTS_MAX, |d| d.varint_u32().map(GroupId))?,
         };
+        let shared = (version == VERSION_SHARED)
+            .then(|| Shared::decode(&mut d, &parts))
+            .transpose()?;
         d.finish()?;
-        match (version == VERSION) == splits.is_empty() {
+        match version != VERSION_WITH_SPLITS || !splits.is_empty() {
             true => Ok(Self {
                 header,
                 parts,
                 splits,
+                shared,
             }),
             false => Err(DecodeError::Range),
         }

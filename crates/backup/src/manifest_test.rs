@@ -11,6 +11,7 @@ const GOLDEN: &str = "0102a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a00204072a80d095ffbc3103
 fn keys() -> SetManifest {
     SetManifest {
         splits: Vec::new(),
+        shared: None,
         header: Header {
             kind: BackupSetKind::Keys,
             realm: Realm([0xa0; 16]),
@@ -123,4 +124,33 @@ fn data_with_splits_has_version_2_and_a_part_for_each_group() {
     };
     assert_eq!([with(4, &[]), with(6, &[2, 5])], [Some(1), Some(2)]);
     assert_eq!([with(5, &[]), with(4, &[2]), with(5, &[5])], [None; 3]);
+}
+
+#[test]
+fn a_scheduled_set_has_version_3_and_the_time_of_its_oldest_part() {
+    let upload = |number| UploadId {
+        cluster: 1,
+        incarnation: 2,
+        term: 3,
+        number,
+    };
+    let mut set = keys();
+    set.shared = Some(Shared {
+        upload: upload(9),
+        finished: TimeMs(8),
+        parts: vec![SharedPart {
+            node: NodeId(6),
+            saved: TimeMs(7),
+            origins: vec![upload(4), upload(9)],
+        }],
+    });
+    let (bytes, first) = (set.encode(), keys().encode());
+    let body = first.len() - HASH_BYTES;
+    assert_eq!((bytes[0], &bytes[1..body]), (3, &first[1..body]));
+    assert_eq!(
+        hex::encode(&bytes[body..bytes.len() - HASH_BYTES]),
+        "00010203090806070102030401020309"
+    );
+    assert_eq!(SetManifest::decode(&bytes).unwrap(), set);
+    assert_eq!((set.saved(), set.finished()), (TimeMs(7), TimeMs(8)));
 }

@@ -86,7 +86,7 @@ fn remove_directory(set: &Directory) -> io::Result<()> {
 }
 
 /// Treats a missing file as removed, because another node may be removing the same backup set.
-fn ignore_not_found<T>(removed: Result<T, Error>) -> Result<(), BackupError> {
+pub(crate) fn ignore_not_found<T>(removed: Result<T, Error>) -> Result<(), BackupError> {
     match removed {
         Ok(_) | Err(Error::NotFound { .. }) => Ok(()),
         Err(error) => Err(error.into()),

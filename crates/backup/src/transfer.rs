@@ -54,6 +54,21 @@ pub struct WrittenBackupSet {
     pub bytes: u64,
     /// Its manifest.
     pub manifest: SetManifest,
+    /// Why the destination failed to copy a file, so that the unchanged ones were uploaded.
+    pub copy_error: Option<String>,
+}
+
+impl WrittenBackupSet {
+    /// Describes a backup set that the destination has.
+    pub fn of(manifest: SetManifest) -> Self {
+        Self {
+            name: manifest.header.name(),
+            sha256: Sha256::digest(manifest.encode()).into(),
+            bytes: manifest.bytes(),
+            manifest,
+            copy_error: None,
+        }
+    }
 }
 
 impl Destination {
@@ -133,9 +148,9 @@ impl Destination {
                 PutPayload::from(format!("{}\n", header.realm)),
             )
             .await?;
-        let copied = match stored.earlier {
+        let (copied, copy_error) = match stored.earlier {
             Some(earlier) => self.copy_unchanged(&dir, sources, earlier).await,
-            None => BTreeSet::new(),
+            None => (BTreeSet::new(), None),
         };
         for source in sources {
             self.send_part(&dir, source, &copied, progress).await?;
@@ -160,23 +175,21 @@ impl Destination {
             header,
             parts: uploaded,
             splits: stored.splits,
+            shared: None,
         };
         let bytes = manifest.encode();
         // Never write a manifest that cannot be read back.
         SetManifest::decode(&bytes)?;
-        let sha256 = Sha256::digest(&bytes).into();
         self.store
             .put(&dir.join(MANIFEST), PutPayload::from(bytes))
             .await?;
         Ok(WrittenBackupSet {
-            name,
-            sha256,
-            bytes: manifest.bytes(),
-            manifest,
+            copy_error,
+            ..WrittenBackupSet::of(manifest)
         })
     }
 
-    async fn send(
+    pub(crate) async fn send(
         &self,
         from: &Directory,
         to: Path,
@@ -236,13 +249,16 @@ impl Destination {
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<Snapshot, BackupError> {
         let dir = self.set_dir(set.header.kind, &set.header.name());
-        let name = part_name(part.group);
-        let (dir, into) = (dir.join(name.as_str()), into.to_owned());
+        let shared = set.shared_parts().find(|(it, _)| it.group == part.group);
+        let (name, into) = (part_name(part.group), into.to_owned());
         let (manifest, bytes) = (part.snapshot.encode(), part.snapshot.bytes());
         let started = blocking(move || Ok(Incoming::start(&into, &name, &manifest, bytes)?));
         let mut incoming = started.await?;
         for (number, file) in (0u32..).zip(&part.snapshot.files) {
-            let path = dir.clone().join(file.name.as_str());
+            let path = match shared.and_then(|(_, it)| it.origins.get(number as usize)) {
+                Some(upload) => self.shared_file(set.header.kind, *upload, &file.hash),
+                None => file_path(&dir, part.group, file),
+            };
             let mut offset = 0;
             while offset < file.bytes {
                 let end = file.bytes.min(offset + CHUNK_BYTES as u64);
@@ -278,8 +294,7 @@ impl Destination {
             Ok(_) | Err(_) => return None,
         };
         // The volume may be unmounted, or the backup set pruned.
-        let manifest = self.set_dir(set.header.kind, &set.header.name()).join(MANIFEST);
-        let size = self.store.head(&manifest).await.ok()?.size;
+        let size = self.store.head(&self.manifest_path(set)).await.ok()?.size;
         (size == set.encode().len() as u64).then_some(BackupError::Refused(why))
     }
 }

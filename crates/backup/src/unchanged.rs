@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
+use std::sync::atomic::Ordering;
 
 use futures::stream::{self, StreamExt as _};
 use object_store::ObjectStoreExt as _;
@@ -17,13 +18,17 @@ const COPIES: usize = 16;
 
 impl Destination {
     /// Copies the files of `sources` that `earlier` has too into the directory `set`, and returns their new paths.
-    /// It stops at the first failure: the earlier set may be pruned, or the destination unable to copy.
+    /// It stops at the first failure: the earlier set may be pruned, or the destination unable to copy. It also
+    /// returns the destination's error, and never tries again once that is that copies are not implemented.
     pub(crate) async fn copy_unchanged(
         &self,
         set: &Path,
         sources: &[Source<'_>],
         earlier: &SetManifest,
-    ) -> BTreeSet<Path> {
+    ) -> (BTreeSet<Path>, Option<String>) {
+        if self.cannot_copy.load(Ordering::Relaxed) {
+            return (BTreeSet::new(), None);
+        }
         let (from, mut stored) = (
             self.set_dir(earlier.header.kind, &earlier.header.name()),
             BTreeMap::new(),
@@ -42,10 +47,20 @@ impl Destination {
         }
         let mut results = pin!(stream::iter(copies).buffer_unordered(COPIES));
         let mut copied = BTreeSet::new();
-        while let Some(Ok(path)) = results.next().await {
-            copied.insert(path);
+        while let Some(result) = results.next().await {
+            match result {
+                Ok(path) => copied.extend([path]),
+                Err(BackupError::Destination(error)) => {
+                    // The store's error has the status only as text.
+                    let error = error.to_string();
+                    self.cannot_copy
+                        .fetch_or(error.contains("501 Not Implemented"), Ordering::Relaxed);
+                    return (copied, Some(error));
+                }
+                Err(BackupError::Refused(_) | BackupError::Fault(_)) => break,
+            }
         }
-        copied
+        (copied, None)
     }
 
     async fn copy(&self, from: &Path, to: Path, bytes: u64) -> Result<Path, BackupError> {

@@ -156,6 +156,8 @@ capabilities! {
         BreachTotals,
         /// A replica names the candidates of a search, and a lookup's page token can have a conversation's activity.
         SearchIndex,
+        /// Scheduled backup sets share their files, and replicas upload only the new ones.
+        ScheduledBackups,
     }
 }
 

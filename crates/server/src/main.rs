@@ -71,6 +71,10 @@ struct Restore {
     /// The data backup set to restore, as listed by `eunoe cluster backups`. Defaults to the newest.
     #[arg(long, value_name = "NAME")]
     data: Option<String>,
+    /// Restore the newest data that was saved by this time, such as 2026-03-04T09:15:00Z. Without an offset it is in
+    /// UTC. The key trees are still the newest, so no erased person returns.
+    #[arg(long, value_name = "TIME", conflicts_with = "data", value_parser = parse_time)]
+    at: Option<u64>,
     /// The key trees to restore. Defaults to the newest for which old-cluster nodes have shares.
     #[arg(long, value_name = "NAME")]
     keys: Option<String>,
@@ -183,10 +187,18 @@ fn prepare(path: &Path) -> Result<(Config, tokio::runtime::Runtime), Box<dyn std
     Ok((config, runtime))
 }
 
+/// Returns milliseconds since 1970.
+fn parse_time(text: &str) -> Result<u64, &'static str> {
+    let expected = "expected a time after 1970, such as 2026-03-04T09:15:00Z";
+    let time: prost_types::Timestamp = text.parse().map_err(|_| expected)?;
+    u64::try_from(time.seconds * 1_000 + i64::from(time.nanos / 1_000_000)).map_err(|_| expected)
+}
+
 fn restore(args: &Restore) -> Outcome {
     let (config, runtime) = prepare(&args.file.config)?;
     let options = restore::RestoreOptions {
         data: args.data.clone(),
+        at_ms: args.at,
         keys: args.keys.clone(),
         lost: args.lost.clone(),
         spread: args.spread,

@@ -178,6 +178,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "A node's backup destination lacks the last export of the key trees. The nodes' destinations differ, or files were lost."
+      - alert: EunoeScheduledBackupsBehind
+        expr: min by (job) (eunoe_backup_data_age_seconds) > 3 * max by (job) (eunoe_backup_interval_seconds) + 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The scheduled backups are behind. A restore would lose the messages since the last one."
       - alert: EunoeDataBackupOld
         expr: min by (job) (eunoe_backup_data_age_seconds) > 2 * 86400
         for: 10m

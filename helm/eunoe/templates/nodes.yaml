@@ -56,6 +56,9 @@ spec:
             {{- with $restore.data }}
             - {{ printf "--data=%s" . | quote }}
             {{- end }}
+            {{- with $restore.at }}
+            - {{ printf "--at=%s" . | quote }}
+            {{- end }}
             {{- with get $restore "keys" }}
             - {{ printf "--keys=%s" . | quote }}
             {{- end }}

@@ -8,7 +8,8 @@ use eunoe_backup::{Destination, DestinationLocation, SetManifest, Stored};
 use eunoe_core::control::BackupSetKind;
 use eunoe_store::{Snapshot, snapshot};
 
-use crate::bucket::{REALM, header, source};
+use crate::bucket::{REALM, access_key, header, location, source};
+use crate::mock::{Mock, Request};
 
 const TABLE: u64 = 2 << 20;
 const SMALL: u64 = 100;
@@ -96,4 +97,32 @@ async fn a_truncated_file_is_uploaded_again() {
     let (second, uploaded) = write(&destination, 2_000, &snapshot, Some(&first)).await;
     assert_eq!(uploaded, TABLE + SMALL);
     assert_fetched(&destination, &second, &snapshot).await;
+}
+
+#[tokio::test]
+async fn a_bucket_that_does_not_implement_copies_is_reported_and_not_asked_again() {
+    let is_copy = |request: &Request| request.header("x-amz-copy-source").is_some();
+    let mock = Mock::start(move |request| match request.line().starts_with("HEAD") {
+        true => (200, "x".repeat(TABLE as usize)),
+        false => (if is_copy(request) { 501 } else { 200 }, String::new()),
+    })
+    .await;
+    let location = DestinationLocation::S3(location(&mock.url, "sets", access_key()));
+    let (destination, dir) = (
+        Destination::open(&location, REALM).unwrap(),
+        tempfile::tempdir().unwrap(),
+    );
+    let snapshot = tables(dir.path(), &[1]);
+    let (first, _) = write(&destination, 1_000, &snapshot, None).await;
+    for (created, is_tried) in [(2_000, true), (3_000, false)] {
+        let stored = Stored {
+            earlier: Some(&first),
+            ..Stored::default()
+        };
+        let sources = [source(&snapshot)];
+        let written = destination.complete(header(created), &sources, stored, &|_| {});
+        let error = written.await.unwrap().copy_error;
+        assert_eq!(error.is_some_and(|error| error.contains("501")), is_tried);
+        assert_eq!(mock.take().iter().any(is_copy), is_tried);
+    }
 }

@@ -15,17 +15,20 @@ pub mod parts;
 mod prune;
 pub mod report;
 pub mod rollback;
+pub mod schedule;
 pub mod setup;
 pub mod space;
 mod volume;
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use eunoe_backup::{
-    BackupError, Destination, DestinationLocation, Header, SetManifest, Source, Stored, WrittenBackupSet,
+    BackupError, Destination, DestinationLocation, Header, SetManifest, Source, Stored, UploadId,
+    WrittenBackupSet,
 };
 use eunoe_core::control::{self, BackupSetKind, Command, RecordBackup, Rejection, Reply};
 use eunoe_core::placement::Site;
@@ -39,6 +42,7 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::groups::{Groups, RemoteError};
 use crate::identity::site::allowed;
 use crate::peer::calls::Peers;
+use crate::telemetry::metrics;
 
 use crate::context::backup_inventory::Inventory;
 pub use crate::context::backup_inventory::can_decrypt;
@@ -76,6 +80,8 @@ pub struct BackupParts {
     pub site: Site,
     /// The destination.
     pub location: DestinationLocation,
+    /// The interval of scheduled backups, if there are any.
+    pub interval: Option<Duration>,
     /// The directory into which drills fetch.
     pub scratch: PathBuf,
     /// The file that records the mount point of a backup directory.
@@ -94,6 +100,8 @@ pub struct Backups {
     /// Allows one backup set of key trees at a time, so that their names are unique. It has the last one that this
     /// process wrote.
     last_keys: Mutex<Option<SetManifest>>,
+    /// The last manifest of each kind that this process has sent for a scheduled set.
+    sent: Mutex<BTreeMap<BackupSetKind, UploadId>>,
     /// Allows one drill at a time.
     drilling: Arc<Mutex<()>>,
 }
@@ -114,6 +122,7 @@ impl Backups {
             parts,
             create_lock: Mutex::new(()),
             last_keys: Mutex::default(),
+            sent: Mutex::default(),
             drilling: Arc::default(),
         })
     }
@@ -155,11 +164,19 @@ impl Backups {
     /// Saves the key trees. Old shares are destroyed after that, so it refuses a directory without the earlier
     /// key trees: that may be an empty mount point on this node's own disk.
     pub(crate) async fn export(&self) -> ApiResult<CreatedBackup> {
-        self.check_site()?;
-        self.check_directory_for_export().await?;
-        self.check_not_rolled_back().await?;
+        self.check_for_export().await?;
+        if let Some(own) = self.own_term()? {
+            let saved = self.save_scheduled_keys(own).await?;
+            return self.record(saved.header, &saved.written).await.map(|()| saved);
+        }
         let mut last = self.last_keys.lock().await;
         self.save_keys(&mut last, &AtomicU64::new(0)).await
+    }
+
+    async fn check_for_export(&self) -> ApiResult<()> {
+        self.check_site()?;
+        self.check_directory_for_export().await?;
+        self.check_not_rolled_back().await
     }
 
     /// Reads what a restore could use.
@@ -258,29 +275,29 @@ impl Backups {
         last: &mut Option<SetManifest>,
         written: &AtomicU64,
     ) -> ApiResult<CreatedBackup> {
+        let (epoch, pinned) = self.pin_keys().await?;
+        let position = (epoch, pinned.index(), self.time_of(BackupSetKind::Keys).await?);
+        let stored = Stored {
+            earlier: last.as_ref(),
+            ..Stored::default()
+        };
+        let pinned = [(GroupId::CONTROL, pinned)];
+        let saved = self
+            .write(BackupSetKind::Keys, position, (&pinned, stored), written)
+            .await?;
+        *last = Some(saved.written.manifest.clone());
+        self.remember_volume().await;
+        Ok(saved)
+    }
+
+    /// Returns a current snapshot of the control group, and its epoch.
+    async fn pin_keys(&self) -> ApiResult<(u64, PinnedSnapshot)> {
         for _ in 0..ATTEMPTS {
             let before = self.epoch()?;
             let pinned = self.snapshot(self.control()).await?;
             // Epochs only increase, so if the epoch is the same before and after, the snapshot belongs to it.
             if self.epoch()? == before {
-                let index = pinned.index();
-                let pinned = [(GroupId::CONTROL, pinned)];
-                let created = self.time_of(BackupSetKind::Keys).await?;
-                let stored = Stored {
-                    earlier: last.as_ref(),
-                    ..Stored::default()
-                };
-                let saved = self
-                    .write(
-                        BackupSetKind::Keys,
-                        (before, index, created),
-                        (&pinned, stored),
-                        written,
-                    )
-                    .await?;
-                *last = Some(saved.written.manifest.clone());
-                self.remember_volume().await;
-                return Ok(saved);
+                return Ok((before, pinned));
             }
         }
         let message = "epochs are starting too quickly for their key trees to be saved; retry";
@@ -304,16 +321,10 @@ impl Backups {
         })
     }
 
-    async fn write(
-        &self,
-        kind: BackupSetKind,
-        (epoch, index, created): (u64, u64, TimeMs),
-        (pinned, stored): (&[(GroupId, PinnedSnapshot)], Stored<'_>),
-        written: &AtomicU64,
-    ) -> ApiResult<CreatedBackup> {
+    fn header(&self, kind: BackupSetKind, (epoch, index, created): (u64, u64, TimeMs)) -> ApiResult<Header> {
         let genesis = self.control().with_view(control::genesis)??;
         let genesis = genesis.ok_or_else(|| Fault::broken("a realm with an epoch has no genesis"))?;
-        let header = Header {
+        Ok(Header {
             kind,
             realm: self.parts.realm,
             incarnation: genesis.incarnation,
@@ -322,7 +333,17 @@ impl Backups {
             control_index: index,
             created,
             node: self.parts.node,
-        };
+        })
+    }
+
+    async fn write(
+        &self,
+        kind: BackupSetKind,
+        position: (u64, u64, TimeMs),
+        (pinned, stored): (&[(GroupId, PinnedSnapshot)], Stored<'_>),
+        written: &AtomicU64,
+    ) -> ApiResult<CreatedBackup> {
+        let header = self.header(kind, position)?;
         let sources = pinned.iter().map(|(group, pinned)| Source {
             group: *group,
             index: pinned.index(),
@@ -336,10 +357,17 @@ impl Backups {
         };
         let result = self.destination.complete(header, &sources, stored, &count).await;
         let written = result.map_err(api_error)?;
+        if let Some(error) = &written.copy_error {
+            metrics::count(&metrics::BACKUP_COPY_FAILURES, 1, &[]);
+            tracing::warn!(
+                error,
+                "the backup destination failed to copy a file, so unchanged files were uploaded"
+            );
+        }
         tracing::info!(
             set = kind.name(),
             name = written.name,
-            epoch,
+            epoch = header.epoch,
             bytes = written.bytes,
             uploaded_bytes = uploaded.into_inner(),
             "a backup set is complete"

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use eunoe_backup::{Header, Part, Source};
+use eunoe_backup::{BackupError, Header, Part, Source};
 use eunoe_core::ShardMap;
 use eunoe_core::control::{GroupPhase, GroupReplicas};
 use eunoe_proto::peer::{UploadPartRequest, UploadPartResponse};
-use eunoe_raft::TransportError;
+use eunoe_raft::{GroupHandle, PinnedSnapshot, TransportError};
 use eunoe_types::{ErrorCode, GroupId, NodeId};
 
 use super::{BARRIER_TIMEOUT, Backups, api_error};
@@ -16,7 +16,7 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::groups::RemoteError;
 
 /// How long one replica may take to upload its part.
-const UPLOAD_TIMEOUT: Duration = Duration::from_secs(12 * 3_600);
+pub(super) const UPLOAD_TIMEOUT: Duration = Duration::from_secs(12 * 3_600);
 
 impl Backups {
     /// Returns the groups that a backup set of data must have. It waits for a split, because a frozen state and a
@@ -55,6 +55,7 @@ impl Backups {
             let request = UploadPartRequest {
                 group: group.0,
                 name: name.to_owned(),
+                ..UploadPartRequest::default()
             };
             match self.parts.peers.upload_part(node, request, UPLOAD_TIMEOUT).await {
                 Ok(answer) if answer.refusal.is_empty() => {
@@ -95,32 +96,43 @@ impl Backups {
                 "has a backup destination that the placement policy does not allow",
             )));
         }
+        if !request.upload.is_empty() {
+            return self.upload_scheduled_part(&replica, &request).await;
+        }
         if !matches!(self.destination.has_started(name).await, Ok(true)) {
             return Ok(Some(refusal(
                 "does not find the backup set: all nodes need the same backup destination",
             )));
         }
-        let pinned = match self.snapshot(&replica).await {
+        let upload = |pinned: PinnedSnapshot| async move {
+            let source = Source {
+                group,
+                index: pinned.index(),
+                snapshot: pinned.files(),
+            };
+            self.destination.write_part(name, &source).await
+        };
+        self.answer_with(&replica, upload).await
+    }
+
+    /// Uploads a current snapshot of a replica, and describes it. `None` if the upload failed.
+    pub(super) async fn answer_with<F: Future<Output = Result<(), BackupError>>>(
+        &self,
+        replica: &GroupHandle,
+        upload: impl FnOnce(PinnedSnapshot) -> F,
+    ) -> ApiResult<Option<UploadPartResponse>> {
+        let pinned = match self.snapshot(replica).await {
             Ok(pinned) => pinned,
             Err(error) if error.fault.is_some() => return Err(error),
             Err(_) => return Ok(Some(refusal("could not build a current snapshot"))),
         };
-        let source = Source {
-            group,
+        let answer = UploadPartResponse {
             index: pinned.index(),
-            snapshot: pinned.files(),
+            manifest: pinned.files().manifest().encode().into(),
+            refusal: String::new(),
         };
-        match self
-            .destination
-            .write_part(name, &source)
-            .await
-            .map_err(api_error)
-        {
-            Ok(()) => Ok(Some(UploadPartResponse {
-                index: source.index,
-                manifest: source.snapshot.manifest().encode().into(),
-                refusal: String::new(),
-            })),
+        match upload(pinned).await.map_err(api_error) {
+            Ok(()) => Ok(Some(answer)),
             Err(error) if error.fault.is_some() => Err(error),
             Err(_) => Ok(None),
         }

@@ -1,5 +1,6 @@
 //! Prunes backup sets that will never be restored: data older than the operator keeps, key trees whose root
-//! is destroyed, and leftovers of aborted backups. The sets that a restore would use now are never pruned.
+//! is destroyed, and leftovers of aborted backups. The sets that a restore would use now are never pruned,
+//! and neither are scheduled sets.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -96,7 +97,7 @@ fn prunable<'a>(
         .collect();
     for kind in BackupSetKind::ALL {
         let mut sets: Vec<&SetManifest> = complete(kind)
-            .filter(|set| kind == BackupSetKind::Data || epoch(set) >= current)
+            .filter(|set| set.shared.is_none() && (kind == BackupSetKind::Data || epoch(set) >= current))
             .collect();
         sets.sort_by_key(|set| Reverse(set.recency()));
         kept.extend(sets.iter().take(keep).map(|set| (kind, set.header.name())));
@@ -105,7 +106,10 @@ fn prunable<'a>(
         Some(_) => !kept.contains(&(*kind, set.name.clone())),
         None => set.is_removed || is_abandoned(found, *kind, &set.name, now),
     };
-    let prunable = found.iter().filter(is_prunable);
+    let prunable = found
+        .iter()
+        .filter(|(_, set)| !set.is_scheduled)
+        .filter(is_prunable);
     Some(prunable.map(|(kind, set)| (*kind, set.name.as_str())).collect())
 }
 
@@ -118,7 +122,9 @@ fn is_abandoned(
     name: &str,
     now: TimeMs,
 ) -> bool {
-    let of_kind = found.iter().filter(|(other, _)| *other == kind);
+    let of_kind = found
+        .iter()
+        .filter(|(other, set)| *other == kind && !set.is_scheduled);
     let mut started = of_kind.filter_map(|(_, set)| Header::parse_name(&set.name));
     let set = Header::parse_name(name);
     set.is_some_and(|(at, node)| started.any(|(later, by)| by == node && later > at && later <= now))
@@ -126,4 +132,4 @@ fn is_abandoned(
 
 #[cfg(test)]
 #[path = "prune_test.rs"]
-mod tests;
+pub(super) mod tests;

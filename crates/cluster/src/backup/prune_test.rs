@@ -26,6 +26,7 @@ fn set(
     };
     let manifest = SetManifest {
         splits: Vec::new(),
+        shared: None,
         header,
         parts: Vec::new(),
     };
@@ -46,7 +47,7 @@ fn unfinished(created: u64, node: u64, is_removed: bool) -> (BackupSetKind, List
     (Data, found)
 }
 
-fn genesis() -> GenesisRow {
+pub(in crate::backup) fn genesis() -> GenesisRow {
     GenesisRow {
         realm: Realm::default(),
         incarnation: Incarnation(2),

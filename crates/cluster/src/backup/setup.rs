@@ -48,6 +48,7 @@ pub fn open(
         keyring: Arc::clone(&shared.keyring),
         site: config.site,
         location: config.location(),
+        interval: config.interval,
         scratch,
         volume_file: shared.config.data_dir.join(super::volume::VOLUME_FILE),
         free_bytes: super::space::free_bytes,

@@ -2,6 +2,7 @@
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use eunoe_backup::{DestinationLocation, KeyFiles, KeyId, S3Credentials, S3Location, read_secret};
 use eunoe_core::placement::{Site, aws_region_country};
@@ -19,6 +20,8 @@ pub struct BackupConfig {
     pub site: Site,
     /// The directory or bucket.
     pub target: BackupTarget,
+    /// The interval of scheduled backups, if there are any.
+    pub interval: Option<Duration>,
 }
 
 /// The kind of a backup destination.
@@ -54,6 +57,9 @@ pub(super) struct BackupFile {
     site: String,
     /// The absolute path of a directory that all nodes share.
     directory: Option<PathBuf>,
+    /// Seconds between the backups that the cluster makes and prunes by itself: 1 to 86,400. 60 is recommended.
+    /// Without it, only `eunoe cluster backup` saves the data.
+    interval_s: Option<u64>,
     /// An S3-compatible bucket.
     s3: Option<S3File>,
 }
@@ -102,7 +108,16 @@ impl BackupFile {
                 return Err(ConfigError::field("backup", "must have either directory or s3"));
             }
         };
-        Ok(BackupConfig { site, target })
+        let is_in_range = self
+            .interval_s
+            .is_none_or(|seconds| (1..=86_400).contains(&seconds));
+        require(is_in_range, "backup.interval_s", "must be 1 to 86,400")?;
+        let interval = self.interval_s.map(Duration::from_secs);
+        Ok(BackupConfig {
+            site,
+            target,
+            interval,
+        })
     }
 }
 

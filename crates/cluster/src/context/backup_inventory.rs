@@ -1,6 +1,6 @@
 //! What a restore could use, from the manifests that are in the destination.
 
-use eunoe_backup::{Header, ListedBackupSet, newest_if_damaged};
+use eunoe_backup::{Header, ListedBackupSet, SetManifest, newest_if_damaged};
 use eunoe_core::control::GenesisRow;
 use eunoe_types::TimeMs;
 
@@ -9,7 +9,7 @@ use eunoe_types::TimeMs;
 pub struct Inventory {
     /// The epoch of the newest key trees whose root the vaults still have.
     pub keys_epoch: Option<u64>,
-    /// When the newest data that those key trees can decrypt was saved.
+    /// When the oldest part of the newest data that those key trees can decrypt was saved.
     pub data_saved: Option<TimeMs>,
     /// The newest backup set of either kind, if its manifest is damaged.
     pub damaged: Option<String>,
@@ -25,10 +25,10 @@ impl Inventory {
         let trees = newest(keys, |set| {
             set.incarnation == genesis.incarnation && epochs.contains(&set.epoch)
         });
-        let restorable = trees.and_then(|trees| newest(data, |set| can_decrypt(&trees, set, genesis)));
+        let restorable = trees.and_then(|trees| newest(data, |set| can_decrypt(&trees.header, set, genesis)));
         Self {
-            keys_epoch: trees.map(|set| set.epoch),
-            data_saved: restorable.map(|set| set.created),
+            keys_epoch: trees.map(|set| set.header.epoch),
+            data_saved: restorable.map(SetManifest::saved),
             damaged: newest_if_damaged(data)
                 .or(newest_if_damaged(keys))
                 .map(str::to_owned),
@@ -36,10 +36,10 @@ impl Inventory {
     }
 }
 
-fn newest(sets: &[ListedBackupSet], is_usable: impl Fn(&Header) -> bool) -> Option<Header> {
+fn newest(sets: &[ListedBackupSet], is_usable: impl Fn(&Header) -> bool) -> Option<&SetManifest> {
     let complete = sets.iter().filter_map(|set| Some(&set.manifest.as_ref()?.0));
     let usable = complete.filter(|set| is_usable(&set.header));
-    usable.max_by_key(|set| set.recency()).map(|set| set.header)
+    usable.max_by_key(|set| set.recency())
 }
 
 /// Whether these key trees contain every key that the data is encrypted under. An incarnation restored from

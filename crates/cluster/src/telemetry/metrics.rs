@@ -102,6 +102,8 @@ metrics! {
              error; `TENANT_QUOTA` means that a tenant exceeded its quota");
         APPENDED: Counter<u64> = ("eunoe_appended_messages_total", Kind::Counter, "1", [], "Messages that this node has acknowledged, excluding idempotent retries");
         APPENDED_BYTES: Counter<u64> = ("eunoe_appended_bytes_total", Kind::Counter, "By", [], "Content bytes of the acknowledged messages, as encrypted");
+        BACKUP_UPLOADED: Counter<u64> = ("eunoe_backup_uploaded_bytes_total", Kind::Counter, "By", [], "Bytes of files that this node has uploaded for scheduled backup sets");
+        BACKUP_COPY_FAILURES: Counter<u64> = ("eunoe_backup_copy_failures_total", Kind::Counter, "1", [], "Exports of the key trees that uploaded unchanged files, because the backup destination failed to copy one");
         BATCH: Histogram<f64> = ("eunoe_proposal_operations", SIZE, "1", [], "Operations per command that this node proposed to a data group; \
              the histogram's count is the number of commands");
         PROPOSE: Histogram<f64> = ("eunoe_proposal_duration_seconds", LATENCY, "s", [], "Time from submitting a command to its group until the reply \
@@ -172,8 +174,9 @@ metrics! {
         HAS_LAST_EXPORT = ("eunoe_backup_has_last_export", Kind::Gauge, "1", [], "1 if this node's backup destination has the last export of \
              the key trees; 0 if the nodes' destinations differ or files were \
              lost. Absent while that is unknown");
-        DATA_BACKUP_AGE = ("eunoe_backup_data_age_seconds", Kind::Gauge, "s", [], "Age of the newest data backup set that a restore could use, \
+        DATA_BACKUP_AGE = ("eunoe_backup_data_age_seconds", Kind::Gauge, "s", [], "Age of the oldest part of the newest data backup set that a restore could use, \
              or of the realm if there is none. Absent while that is unknown");
+        BACKUP_INTERVAL = ("eunoe_backup_interval_seconds", Kind::Gauge, "s", [], "The configured interval of scheduled backups. Absent without them");
         LOG_UNCOSIGNED = ("eunoe_log_uncosigned_seconds", Kind::Gauge, "s", [], "How long transparency log entries have waited for a checkpoint \
              with the node and witness signatures that the policy requires, as \
              seen by the control group's leader; 0 on other nodes");

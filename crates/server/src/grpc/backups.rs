@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use eunoe_backup::{Header, ListedBackupSet};
+use eunoe_backup::{ListedBackupSet, SetManifest};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::backup::{Backups, CreatedBackup, DrillReport};
 use eunoe_cluster::health::Faults;
@@ -61,9 +61,10 @@ fn kind(kind: BackupSetKind) -> proto::BackupKind {
     }
 }
 
-fn set(name: &str, header: &Header, sha256: &[u8; 32], bytes: u64) -> proto::BackupSet {
+fn set(manifest: &SetManifest, sha256: &[u8; 32]) -> proto::BackupSet {
+    let header = &manifest.header;
     proto::BackupSet {
-        name: name.to_owned(),
+        name: header.name(),
         kind: kind(header.kind).into(),
         complete: true,
         manifest_sha256: bytes::Bytes::copy_from_slice(sha256),
@@ -71,33 +72,31 @@ fn set(name: &str, header: &Header, sha256: &[u8; 32], bytes: u64) -> proto::Bac
         incarnation: header.incarnation.0,
         created_ms: header.created.0,
         node_id: header.node.0,
-        bytes,
+        bytes: manifest.bytes(),
         damaged: false,
+        scheduled: manifest.shared.is_some(),
     }
 }
 
 pub(super) fn created_set(created: &CreatedBackup) -> proto::BackupSet {
-    let written = &created.written;
-    set(&written.name, &created.header, &written.sha256, written.bytes)
+    set(&created.written.manifest, &created.written.sha256)
 }
 
 pub(super) fn found_set((of, found): &(BackupSetKind, ListedBackupSet)) -> proto::BackupSet {
     match &found.manifest {
-        Some((manifest, sha256)) => set(&found.name, &manifest.header, sha256, manifest.bytes()),
+        Some((manifest, sha256)) => set(manifest, sha256),
         None => proto::BackupSet {
             name: found.name.clone(),
             kind: kind(*of).into(),
             damaged: found.is_damaged,
+            scheduled: found.is_scheduled,
             ..Default::default()
         },
     }
 }
 
 pub(super) fn drill_result(report: &DrillReport, survival: proto::Survival) -> proto::DrillResult {
-    let sets = report.sets.iter().map(|(manifest, sha256)| {
-        let header = &manifest.header;
-        set(&header.name(), header, sha256, manifest.bytes())
-    });
+    let sets = report.sets.iter().map(|(manifest, sha256)| set(manifest, sha256));
     proto::DrillResult {
         sets: sets.collect(),
         rows: report.rows,

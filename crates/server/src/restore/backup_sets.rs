@@ -34,7 +34,10 @@ impl CandidateSets {
         if keys.is_empty() && destination.is_shared().await? {
             return Err(RestoreError::OtherRealm);
         }
-        let data = destination.list(BackupSetKind::Data).await?;
+        let mut data = destination.list(BackupSetKind::Data).await?;
+        if let Some(at) = options.at_ms {
+            data = saved_by(data, at)?;
+        }
         let existing = data.iter().filter(|set| !set.is_removed);
         let data_names = existing.map(|set| set.name.clone()).collect();
         let mut keys = complete(keys, config, BackupSetKind::Keys, options.keys.as_deref())?;
@@ -48,6 +51,26 @@ impl CandidateSets {
             data_names,
         })
     }
+}
+
+/// Leaves out the data that may have writes from after a time.
+fn saved_by(mut data: Vec<ListedBackupSet>, at_ms: u64) -> Result<Vec<ListedBackupSet>, RestoreError> {
+    let finished = |set: &ListedBackupSet| Some(set.manifest.as_ref()?.0.finished().0);
+    if let Some(oldest) = data
+        .iter()
+        .filter_map(finished)
+        .min()
+        .filter(|oldest| *oldest > at_ms)
+    {
+        let seconds = i64::try_from(oldest.div_ceil(1_000)).unwrap_or_default();
+        return Err(RestoreError::NoDataAt(prost_types::Timestamp {
+            seconds,
+            nanos: 0,
+        }));
+    }
+    let started = |set: &ListedBackupSet| Some(Header::parse_name(&set.name)?.0.0);
+    data.retain(|set| finished(set).or(started(set)).is_some_and(|time| time <= at_ms));
+    Ok(data)
 }
 
 /// Returns the newest data that these key trees can decrypt.

@@ -35,6 +35,9 @@ pub enum RestoreError {
     /// The specified backup set does not exist or is incomplete.
     #[error("the backup destination has no complete {0} backup set {1}")]
     NoSuchSet(&'static str, String),
+    /// All data is later than the requested time.
+    #[error("no data was saved by that time; the earliest time that can be restored is {0}")]
+    NoDataAt(prost_types::Timestamp),
     /// The backup set that would be restored has a manifest that cannot be read.
     #[error(
         "the manifest of the {kind} backup set {name} is damaged. Copy it again{}",

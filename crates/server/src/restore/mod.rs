@@ -61,6 +61,8 @@ const KEYS_MAX: usize = 1 << 16;
 pub struct RestoreOptions {
     /// The data backup set. Defaults to the newest whose keys are available.
     pub data: Option<String>,
+    /// Uses only data that was saved by this time, in milliseconds since 1970.
+    pub at_ms: Option<u64>,
     /// The key trees. Defaults to the newest that the old-cluster nodes' shares can decrypt.
     pub keys: Option<String>,
     /// Old-cluster nodes that the operator claims will never run again.
@@ -76,7 +78,7 @@ pub struct Restored {
     pub incarnation: u32,
     /// Name of the data backup set.
     pub data: String,
-    /// When the data backup set was started, in milliseconds since 1970. Later changes of conversations may be lost.
+    /// When the oldest part of the data backup set was started, in milliseconds since 1970. Later changes of conversations may be lost.
     #[serde(default)]
     pub data_saved_ms: u64,
     /// Whether the data is still to be loaded by the nodes that will store it.
@@ -139,7 +141,8 @@ impl RestoreOptions {
     fn check(&self, restored: Restored) -> Result<Restored, RestoreError> {
         let is_other =
             |options: &Option<String>, actual: &String| options.as_ref().is_some_and(|set| set != actual);
-        if is_other(&self.data, &restored.data) || is_other(&self.keys, &restored.keys) {
+        let is_later = self.at_ms.is_some_and(|at| restored.data_saved_ms > at);
+        if is_later || is_other(&self.data, &restored.data) || is_other(&self.keys, &restored.keys) {
             return Err(RestoreError::OtherSets(restored.data, restored.keys));
         }
         Ok(restored)
@@ -230,7 +233,7 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
         incarnation: genesis.map_or(0, |genesis| genesis.incarnation.0),
         data: data.0.header.name(),
         keys: keys.0.header.name(),
-        data_saved_ms: data.0.header.created.0,
+        data_saved_ms: data.0.saved().0,
         keys_saved_ms: keys.0.header.created.0,
         spread: context.options.spread,
         passed_over,

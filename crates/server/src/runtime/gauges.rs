@@ -113,6 +113,11 @@ fn observe_backups(shared: &Arc<NodeContext>) {
             observed.set(f64::from(u8::from(has)), &[]);
         }
     });
+    of_node(shared, &metrics::BACKUP_INTERVAL, |shared, observed| {
+        if let Some(interval) = shared.config.backup.as_ref().and_then(|it| it.interval) {
+            observed.set(interval.as_secs_f64(), &[]);
+        }
+    });
     of_node(shared, &metrics::DATA_BACKUP_AGE, |shared, observed| {
         let created = || {
             Some(

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use eunoe_chat::gate::PolicyGate;
-use eunoe_cluster::backup::{Backups, comparison, key_export};
+use eunoe_cluster::backup::{Backups, comparison, key_export, schedule};
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::env;
 use eunoe_cluster::health::HealthState;
@@ -179,6 +179,7 @@ pub(super) async fn clients(
                 Arc::clone(shared),
                 Arc::clone(&backups),
             ));
+            shared.spawn(schedule::run(Arc::clone(&backups)));
             shared.spawn(key_export::export(Arc::clone(shared), backups));
         }
         shared.spawn(publisher::publish(Arc::clone(transparency_log)));

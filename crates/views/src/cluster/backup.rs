@@ -39,6 +39,7 @@ pub fn set_json(set: &BackupSet) -> Value {
         "created_ms": set.created_ms,
         "node": set.node_id,
         "bytes": set.bytes,
+        "scheduled": set.scheduled,
     })
 }
 
@@ -50,8 +51,11 @@ fn set_text(set: &BackupSet) -> String {
     }
     let saved = timestamp(set.created_ms);
     format!(
-        "{kind} {name}  saved {saved}, {} bytes, epoch {}, by node {}",
-        set.bytes, set.epoch, set.node_id
+        "{kind} {name}  saved {saved}, {} bytes, epoch {}, by node {}{}",
+        set.bytes,
+        set.epoch,
+        set.node_id,
+        if set.scheduled { ", scheduled" } else { "" }
     )
 }
 
@@ -69,6 +73,8 @@ pub fn survival_json(survival: &Survival) -> Value {
         "tolerances": Value::from_iter(survival.tolerances.iter().map(super::tolerance::to_json)),
         "destination_checked": survival.destination_checked,
         "data_saved_ms": survival.data_saved_ms,
+        "data_age_seconds": survival.data_age_seconds,
+        "backup_interval_seconds": survival.backup_interval_seconds,
         "damaged_set": Some(&survival.damaged_set).filter(|name| !name.is_empty()),
         "outdated": survival.outdated,
     })
@@ -80,11 +86,15 @@ pub fn data_text(survival: &Survival) -> String {
         "" => String::new(),
         name => format!("THE NEWEST BACKUP SET, {}, IS DAMAGED; ", printable(name)),
     };
+    let age = survival
+        .data_age_seconds
+        .map(|age| format!(" ({age} s ago)"))
+        .unwrap_or_default();
     match survival.data_saved_ms {
         _ if !survival.destination_checked => "this node has not checked which data is backed up".to_owned(),
         None => format!("{damaged}NO DATA BACKUP CAN BE RESTORED: run `eunoe cluster backup`"),
         Some(saved) => format!(
-            "{damaged}the data up to {} survives the loss of all disks if enough vaults remain; only `eunoe \
+            "{damaged}the data up to {}{age} survives the loss of all disks if enough vaults remain; only `eunoe \
              cluster drill restore` checks its files",
             timestamp(saved)
         ),
@@ -233,6 +243,7 @@ mod tests {
     #[test]
     fn backup_sets_are_formatted_as_json_and_text() {
         let set = BackupSet {
+            scheduled: false,
             name: "001-1".to_owned(),
             kind: BackupKind::Keys.into(),
             complete: true,
@@ -246,7 +257,7 @@ mod tests {
         };
         assert_eq!(
             set_json(&set).to_string(),
-            r#"{"bytes":7,"complete":true,"created_ms":1700000000000,"epoch":4,"incarnation":1,"kind":"keys","manifest_sha256":"abab","name":"001-1","node":1}"#
+            r#"{"bytes":7,"complete":true,"created_ms":1700000000000,"epoch":4,"incarnation":1,"kind":"keys","manifest_sha256":"abab","name":"001-1","node":1,"scheduled":false}"#
         );
         assert_eq!(
             set_text(&set),

@@ -41,7 +41,7 @@ async fn four_nodes(separate: bool) -> World {
 }
 
 /// Creates conversations until each eighth of the shards has one.
-async fn chats_in_all_groups(client: &Client) -> Vec<String> {
+pub(super) async fn chats_in_all_groups(client: &Client) -> Vec<String> {
     let (mut chats, mut eighths) = (Vec::new(), std::collections::BTreeSet::new());
     while eighths.len() < 8 {
         let chat = create_chat(client, &format!("person-{}", chats.len())).await;

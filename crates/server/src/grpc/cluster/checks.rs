@@ -121,7 +121,13 @@ fn vaults(status: &Status, is_development: bool) -> Vec<Finding> {
 
 /// Checks that the destination has something to restore.
 fn restorable(check: &mut Check, survival: &Survival, now_ms: u64) {
-    let fix = "Run `eunoe cluster backup`, and schedule it.";
+    let interval_ms = survival.backup_interval_seconds.saturating_mul(1_000);
+    let fix = match interval_ms {
+        0 => "Set `interval_s = 60` in `[backup]`, or run `eunoe cluster backup` from a timer.",
+        _ => {
+            "The log of the control group's leader names the group that it cannot save, or the destination's error."
+        }
+    };
     if !survival.damaged_set.is_empty() {
         check.fail(
             format!("The newest backup set, {}, is damaged.", survival.damaged_set),
@@ -137,7 +143,15 @@ fn restorable(check: &mut Check, survival: &Survival, now_ms: u64) {
             "The backup destination has no data backup that can be restored.",
             fix,
         ),
-        Some(age) if age > BACKUP_MS => {
+        // The same limit as that of the alert.
+        Some(age) if interval_ms > 0 && age > 3 * interval_ms + 300_000 => check.warn(
+            format!(
+                "The scheduled backups are behind: a restore would lose up to {} minutes.",
+                age.div_ceil(60_000)
+            ),
+            fix,
+        ),
+        Some(age) if interval_ms == 0 && age > BACKUP_MS => {
             check.warn(
                 format!("The newest data backup is {} hours old.", age / 3_600_000),
                 fix,
@@ -152,7 +166,7 @@ fn backups(status: &Status, survival: &Survival, now_ms: u64) -> Vec<Finding> {
     match &status.backups {
         None => check.warn(
             "No backup destination is configured.",
-            "Add a `[backup]` section to each node's configuration, and schedule `eunoe cluster backup`.",
+            "Add a `[backup]` section with `interval_s = 60` to each node's configuration.",
         ),
         Some(backups) if backups.awaits_export => check.warn(
             "The current key trees are not exported, so erasures stay REKEYED.",
@@ -312,6 +326,15 @@ mod tests {
             };
             let found = backups(&status, &survival, BACKUP_MS + 1).remove(0);
             assert!(found.severity() == expected, "{}", found.message);
+        }
+        for (now_ms, expected) in [(480_000, Severity::Ok), (480_001, Severity::Warning)] {
+            let survival = Survival {
+                destination_checked: true,
+                data_saved_ms: Some(0),
+                backup_interval_seconds: 60,
+                ..Default::default()
+            };
+            assert!(backups(&status, &survival, now_ms)[0].severity() == expected);
         }
     }
 }

@@ -43,12 +43,23 @@ impl Cluster {
             .with_view(control::last_export)??
             .map(|export| export.epoch);
         let inventory = self.context.shared.backup_inventory();
+        let data_saved_ms = inventory.as_ref().and_then(|found| Some(found.data_saved?.0));
+        let interval = self
+            .context
+            .shared
+            .config
+            .backup
+            .as_ref()
+            .and_then(|it| it.interval);
         Ok(proto::Survival {
             root,
             exported_epoch: inventory.as_ref().map_or(recorded, |found| found.keys_epoch),
             fatal_sites: shares.map(|it| it.fatal_domains).unwrap_or_default(),
             destination_checked: inventory.is_some(),
-            data_saved_ms: inventory.as_ref().and_then(|found| Some(found.data_saved?.0)),
+            data_saved_ms,
+            data_age_seconds: data_saved_ms
+                .map(|saved| eunoe_cluster::env::now().0.saturating_sub(saved) / 1_000),
+            backup_interval_seconds: interval.unwrap_or_default().as_secs(),
             damaged_set: inventory.and_then(|found| found.damaged).unwrap_or_default(),
             outdated,
             tolerances: tolerance(&facts, &NodeSet::new())

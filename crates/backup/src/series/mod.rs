@@ -1,0 +1,21 @@
+//! Scheduled backup sets, which share their unchanged files (ADR 0050). Earlier releases never read this directory.
+//!
+//! ```text
+//! series/<realm>/REALM
+//! series/<realm>/<kind>/files/<upload>-<hash>   never changed
+//! series/<realm>/<kind>/sets/<upload>_<name>    a manifest, written last and removed first
+//! ```
+//!
+//! Only the control group's leader writes and prunes. A set reuses only files of the newest set, which pruning keeps.
+
+mod names;
+mod objects;
+mod pruning;
+#[cfg(test)]
+mod pruning_test;
+mod writing;
+
+pub(crate) use names::SetName;
+pub use objects::SeriesIndex;
+pub use pruning::{Removal, SeriesContents};
+pub use writing::Base;

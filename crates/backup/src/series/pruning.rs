@@ -1,0 +1,87 @@
+//! Decides which objects of a series can be deleted.
+
+use std::collections::BTreeMap;
+
+use eunoe_core::control::BackupSetKind;
+use eunoe_types::TimeMs;
+
+use super::names::{SetName, file_name, upload_of_file};
+use crate::{Header, SetManifest, UploadId};
+
+/// How long a file stays that no manifest names, because a former leader's manifest may still arrive.
+pub(super) const ORPHAN_MS: u64 = 2 * 3_600_000;
+
+/// The sets of a kind, and which of them need each file.
+#[derive(Debug)]
+pub struct SeriesContents {
+    kind: BackupSetKind,
+    /// Oldest first. A damaged one has no header.
+    sets: Vec<(SetName, Option<Header>)>,
+    files: BTreeMap<String, Vec<usize>>,
+}
+
+/// Objects that no kept set and no set in progress needs.
+#[derive(Clone, Debug)]
+pub struct Removal {
+    pub(super) kind: BackupSetKind,
+    pub(super) sets: Vec<SetName>,
+    pub(super) files: Vec<String>,
+}
+
+impl SeriesContents {
+    pub(super) fn new(kind: BackupSetKind, files: impl Iterator<Item = String>) -> Self {
+        Self {
+            kind,
+            sets: Vec::new(),
+            files: files.map(|name| (name, Vec::new())).collect(),
+        }
+    }
+
+    /// Adds a set that is newer than the others.
+    pub(super) fn add(&mut self, name: SetName, set: Option<&SetManifest>) {
+        for (file, upload) in set.into_iter().flat_map(SetManifest::shared_files) {
+            if let Some(users) = self.files.get_mut(&file_name(upload, &file.hash)) {
+                users.push(self.sets.len());
+            }
+        }
+        self.sets.push((name, set.map(|set| set.header)));
+    }
+
+    /// Returns the headers of the intact sets, oldest first.
+    pub fn headers(&self) -> Vec<Header> {
+        self.sets.iter().filter_map(|(_, header)| *header).collect()
+    }
+
+    /// Returns what to delete so that the `kept` sets and the newest remain. `own` is the last manifest that the caller
+    /// had sent by the time of the listing. `None` unless that is the newest, because a late one may otherwise still
+    /// become the newest.
+    ///
+    /// The caller must have had no set of this kind in progress during the listing, and must have confirmed since then
+    /// that it leads in that term. Every later set then reuses only files of the newest one or of a later one.
+    pub fn removal(self, own: UploadId, kept: &[Header], now: TimeMs) -> Option<Removal> {
+        let (newest, _) = self.sets.iter().rfind(|(_, header)| header.is_some())?;
+        let newest = Some(newest.upload).filter(|newest| *newest == own)?;
+        let is_old = |upload: UploadId| upload.number.saturating_add(ORPHAN_MS) < now.0;
+        let is_dropped = Vec::from_iter(self.sets.iter().map(|(name, header)| {
+            name.upload < newest && header.map_or(is_old(name.upload), |header| !kept.contains(&header))
+        }));
+        let is_unused = |(name, users): &(String, Vec<usize>)| match users.is_empty() {
+            true => upload_of_file(name).is_some_and(|upload| upload < newest && is_old(upload)),
+            false => users.iter().all(|set| is_dropped[*set]),
+        };
+        let sets = self.sets.into_iter().zip(&is_dropped);
+        Some(Removal {
+            kind: self.kind,
+            sets: sets
+                .filter(|(_, is_dropped)| **is_dropped)
+                .map(|((name, _), _)| name)
+                .collect(),
+            files: self
+                .files
+                .into_iter()
+                .filter(is_unused)
+                .map(|(name, _)| name)
+                .collect(),
+        })
+    }
+}

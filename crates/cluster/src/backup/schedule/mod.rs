@@ -1,0 +1,239 @@
+//! Scheduled backups (ADR 0050). The control group's leader saves the data, saves the key trees, and prunes.
+
+mod data;
+mod retention;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eunoe_backup::{
+    Base, Header, Part, SeriesContents, SetManifest, Shared, SharedPart, UploadId, WrittenBackupSet,
+};
+use eunoe_core::control::{self, BackupSetKind};
+use eunoe_core::{Capability, StateView};
+use eunoe_types::{Fault, GroupId, TimeMs};
+use tokio::time::{Instant, sleep_until};
+
+use super::{BARRIER_TIMEOUT, Backups, CreatedBackup, api_error};
+use crate::api_error::{ApiError, ApiResult};
+use crate::node_error::NodeError;
+use crate::telemetry::metrics;
+
+/// How often another node checks whether it has become the leader.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Rounds between two prunings, each of which reads all manifests. A new epoch prunes the key trees earlier.
+const PRUNE_ROUNDS: u64 = 10;
+
+/// Backs the cluster up at the configured interval, whenever this node leads. Runs until the node shuts down.
+pub async fn run(backups: Arc<Backups>) -> Result<(), NodeError> {
+    let Some(interval) = backups.parts.interval else {
+        return Ok(());
+    };
+    let (mut round, mut pruned_epoch) = (0u64, None);
+    loop {
+        let started = Instant::now();
+        let Some(own) = backups.own_term()? else {
+            sleep_until(started + POLL_INTERVAL).await;
+            continue;
+        };
+        let mut leadership = backups.control().watch_leadership();
+        let has_ended = async {
+            leadership
+                .wait_for(|it| !it.is_leader || it.term != own.term)
+                .await
+                .is_ok()
+        };
+        let work = Box::pin(backups.run_round(own, round.is_multiple_of(PRUNE_ROUNDS), &mut pruned_epoch));
+        tokio::select! {
+            done = work => if let Err(error) = done {
+                error.fault.map_or(Ok(()), Err)?;
+                tracing::warn!(reason = error.reason, "a scheduled backup failed: {}", error.message);
+            },
+            _ = has_ended => {}
+        }
+        round += 1;
+        sleep_until(started + interval).await;
+    }
+}
+
+fn count_uploaded(bytes: u64) {
+    metrics::count(&metrics::BACKUP_UPLOADED, bytes, &[]);
+}
+
+impl Backups {
+    /// Returns this node's term, if it leads the control group and backs the cluster up at an interval.
+    pub(super) fn own_term(&self) -> Result<Option<UploadId>, Fault> {
+        let leadership = self.control().leadership();
+        if self.parts.interval.is_none() || !leadership.is_leader {
+            return Ok(None);
+        }
+        self.control().with_view(|view: &dyn StateView| {
+            let is_enabled = Capability::ScheduledBackups.is_enabled(view)?;
+            Ok(control::genesis(view)?
+                .filter(|_| is_enabled)
+                .map(|genesis| UploadId {
+                    cluster: genesis.created.0,
+                    incarnation: genesis.incarnation.0.into(),
+                    term: leadership.term,
+                    number: 0,
+                }))
+        })?
+    }
+
+    /// Fails unless this node has led in that term at some moment of the call.
+    async fn confirm_term(&self, own: UploadId) -> ApiResult<()> {
+        self.control().leader_barrier(BARRIER_TIMEOUT).await?;
+        match self.own_term()?.is_some_and(|now| now.is_of_same_term(own)) {
+            true => Ok(()),
+            false => Err(ApiError::unavailable(
+                "NO_QUORUM",
+                "the control group has another leader",
+            )),
+        }
+    }
+
+    /// The key trees are saved and pruned even if the data is not, because they have the erasure requests.
+    async fn run_round(&self, own: UploadId, prunes: bool, pruned_epoch: &mut Option<u64>) -> ApiResult<()> {
+        self.check_for_export().await?;
+        let data = Box::pin(self.save_scheduled_data(own)).await;
+        Box::pin(self.save_scheduled_keys(own)).await?;
+        let exported = self
+            .control()
+            .with_view(control::last_export)??
+            .map(|it| it.epoch);
+        if prunes || exported != *pruned_epoch {
+            Box::pin(self.prune_scheduled(own, prunes)).await?;
+            *pruned_epoch = exported;
+        }
+        data
+    }
+
+    /// Reads the newest set, and returns it with the id and the time of the next.
+    async fn start_scheduled(
+        &self,
+        kind: BackupSetKind,
+        own: UploadId,
+    ) -> ApiResult<(Base, UploadId, TimeMs)> {
+        let base = self
+            .destination
+            .base(kind, own.cluster)
+            .await
+            .map_err(api_error)?;
+        let now = self.parts.groups.clock().date_or_own();
+        let last = base.latest.max(self.sent.lock().await.get(&kind).copied());
+        let last = last.filter(|last| last.is_of_same_term(own));
+        let number = last.map_or(0, |last| last.number.saturating_add(1)).max(now.0);
+        Ok((base, UploadId { number, ..own }, now))
+    }
+
+    async fn publish(
+        &self,
+        (header, upload): (Header, UploadId),
+        parts: Vec<(Part, SharedPart)>,
+        splits: Vec<GroupId>,
+    ) -> ApiResult<WrittenBackupSet> {
+        let (parts, shared) = parts.into_iter().unzip();
+        let shared = Shared {
+            upload,
+            finished: self.parts.groups.clock().date_or_own(),
+            parts: shared,
+        };
+        let set = SetManifest {
+            header,
+            parts,
+            splits,
+            shared: Some(shared),
+        };
+        self.confirm_term(upload).await?;
+        self.sent.lock().await.insert(header.kind, upload);
+        let written = self.destination.publish(set).await.map_err(api_error)?;
+        tracing::debug!(
+            set = header.kind.name(),
+            name = written.name,
+            "a scheduled backup set is complete"
+        );
+        Ok(written)
+    }
+
+    /// Saves the key trees, unless the newest set has them as they are.
+    pub(super) async fn save_scheduled_keys(&self, own: UploadId) -> ApiResult<CreatedBackup> {
+        let (kind, group, node) = (BackupSetKind::Keys, GroupId::CONTROL, self.parts.node);
+        let _one_at_a_time = self.last_keys.lock().await;
+        let (base, upload, created) = self.start_scheduled(kind, own).await?;
+        let (epoch, pinned) = self.pin_keys().await?;
+        let is_current = |set: &&SetManifest| {
+            set.shared
+                .as_ref()
+                .is_some_and(|it| it.upload.is_of_same_term(own))
+                && set.header.control_index == pinned.index()
+                && base.carried(group).is_some()
+        };
+        if let Some(set) = base.set.as_ref().filter(is_current) {
+            let (header, written) = (set.header, WrittenBackupSet::of(set.clone()));
+            return Ok(CreatedBackup { header, written });
+        }
+        let stored = base.stored_by(node);
+        let uploaded =
+            self.destination
+                .upload_files((kind, upload), pinned.files(), &stored, &count_uploaded);
+        uploaded.await.map_err(api_error)?;
+        let part = Part {
+            group,
+            index: pinned.index(),
+            snapshot: pinned.files().manifest().clone(),
+        };
+        let shared = base.describe(&part, upload, (node, created));
+        let header = self.header(kind, (epoch, part.index, created))?;
+        let written = self
+            .publish((header, upload), vec![(part, shared)], Vec::new())
+            .await?;
+        self.remember_volume().await;
+        Ok(CreatedBackup { header, written })
+    }
+
+    /// Reads the sets of a kind, and returns them with the last manifest that this process has sent in its term.
+    async fn contents(
+        &self,
+        kind: BackupSetKind,
+        own: UploadId,
+    ) -> ApiResult<(SeriesContents, Option<UploadId>)> {
+        let no_export = self.last_keys.lock().await;
+        let index = self.destination.series_index(kind, own.cluster).await;
+        let sent = self.sent.lock().await.get(&kind).copied();
+        drop(no_export);
+        let contents = self.destination.series_contents(index.map_err(api_error)?).await;
+        Ok((
+            contents.map_err(api_error)?,
+            sent.filter(|sent| sent.is_of_same_term(own)),
+        ))
+    }
+
+    /// Prunes the key trees, and optionally the data.
+    async fn prune_scheduled(&self, own: UploadId, with_data: bool) -> ApiResult<()> {
+        let read =
+            |view: &dyn StateView| Ok::<_, Fault>(control::genesis(view)?.zip(control::last_export(view)?));
+        let Some((genesis, export)) = self.control().with_view(read)?? else {
+            return Ok(());
+        };
+        let (destination, now) = (&self.destination, self.parts.groups.clock().expiry_time());
+        let (keys, sent) = self.contents(BackupSetKind::Keys, own).await?;
+        let Some(kept_keys) = retention::kept_keys(&keys.headers(), (genesis.incarnation, export), now)
+        else {
+            return Ok(());
+        };
+        let mut removals = Vec::from_iter(sent.and_then(|sent| keys.removal(sent, &kept_keys, now)));
+        if with_data && self.check_loaded().is_ok() {
+            let (data, sent) = self.contents(BackupSetKind::Data, own).await?;
+            let kept = retention::kept_data(&data.headers(), &kept_keys, &genesis, now);
+            removals.extend(sent.and_then(|sent| data.removal(sent, &kept, now)));
+        }
+        self.confirm_term(own).await?;
+        // An export that was recorded meanwhile may be among the sets that were not kept.
+        if self.control().with_view(control::last_export)?? == Some(export) {
+            for removal in removals {
+                destination.remove_scheduled(removal).await.map_err(api_error)?;
+            }
+        }
+        Ok(())
+    }
+}
