@@ -1,7 +1,8 @@
 //! The manifest of a backup set, format version 1: `version · kind · header · number of parts · (group ·
 //! index · manifest of its snapshot)… · SHA-256 of all before`. Version 2 is only for data whose groups were split,
 //! and has `number of splits · the group that was split…` after the parts. Version 3 is for scheduled sets. It always has the
-//! splits, and then `upload · end time · for each part: node · time · the upload of each file`.
+//! splits, and then `upload · end time · for each part: node · time · the upload of each file`. Version 4 is for other sets
+//! with a part from a group without a quorum. It has the splits, and then `number · (group · time)…`.
 
 use eunoe_core::ShardMap;
 use eunoe_core::control::BackupSetKind;
@@ -15,6 +16,7 @@ use crate::{BackupError, UploadId};
 const VERSION: u8 = 1;
 const VERSION_WITH_SPLITS: u8 = 2;
 const VERSION_SHARED: u8 = 3;
+const VERSION_STALE: u8 = 4;
 const HASH_BYTES: usize = 32;
 /// The maximum number of groups in one backup set.
 const PARTS_MAX: usize = DATA_GROUPS_MAX as usize;
@@ -63,6 +65,8 @@ pub struct SetManifest {
     pub splits: Vec<GroupId>,
     /// Where the files of a scheduled set are. `None` if the set has its own.
     pub shared: Option<Shared>,
+    /// The groups that had no quorum, in a set with its own files. Each has the writes acknowledged before this time.
+    pub stale: Vec<(GroupId, TimeMs)>,
 }
 
 /// What a scheduled set has in addition.
@@ -122,8 +126,22 @@ impl Shared {
 impl SetManifest {
     /// The time before which it has every acknowledged write.
     pub fn saved(&self) -> TimeMs {
-        let parts = self.shared_parts().map(|(_, it)| it.saved);
+        let parts = self.parts.iter().map(|part| self.saved_of(part.group));
         parts.fold(self.header.created, TimeMs::min)
+    }
+
+    /// The time before which it has every acknowledged write of a group.
+    pub fn saved_of(&self, group: GroupId) -> TimeMs {
+        let shared = self.shared_parts().find(|(part, _)| part.group == group);
+        let stale = self
+            .stale
+            .iter()
+            .find(|(id, _)| *id == group)
+            .map(|(_, saved)| *saved);
+        shared
+            .map(|(_, it)| it.saved)
+            .or(stale)
+            .unwrap_or(self.header.created)
     }
 
     /// The time at which a scheduled set was finished. Other sets record only their start.
@@ -219,6 +237,7 @@ impl SetManifest {
         let mut e = Encoder::new();
         let version = match (&self.shared, self.splits.is_empty()) {
             (Some(_), _) => VERSION_SHARED,
+            (None, _) if !self.stale.is_empty() => VERSION_STALE,
             (None, false) => VERSION_WITH_SPLITS,
             (None, true) => VERSION,
         };
@@ -235,6 +254,12 @@ impl SetManifest {
             }
         }
         self.shared.iter().for_each(|shared| shared.encode(&mut e));
+        if version == VERSION_STALE {
+            e.varint(self.stale.len() as u64);
+            for (group, saved) in &self.stale {
+                e.varint(group.0.into()).varint(saved.0);
+            }
+        }
         let hash: [u8; HASH_BYTES] = Sha256::digest(e.as_slice()).into();
         e.fixed(&hash);
         e.finish()
@@ -248,10 +273,7 @@ impl SetManifest {
         if Sha256::digest(body)[..] != *hash {
             return Err(refused("its manifest is damaged"));
         }
-        if !matches!(
-            body.first(),
-            Some(&(VERSION | VERSION_WITH_SPLITS | VERSION_SHARED))
-        ) {
+        if !matches!(body.first(), Some(VERSION..=VERSION_STALE)) {
             return Err(refused("its manifest's version is unknown"));
         }
         let manifest = Self::decode_body(body).map_err(|_| refused("its manifest cannot be decoded"))?;
@@ -293,13 +315,20 @@ impl SetManifest {
         let shared = (version == VERSION_SHARED)
             .then(|| Shared::decode(&mut d, &parts))
             .transpose()?;
+        let stale = match version {
+            VERSION_STALE => d.list(PARTS_MAX, |d| Ok((GroupId(d.varint_u32()?), TimeMs(d.varint()?))))?,
+            _ => Vec::new(),
+        };
         d.finish()?;
-        match version != VERSION_WITH_SPLITS || !splits.is_empty() {
+        match (version != VERSION_WITH_SPLITS || !splits.is_empty())
+            && (version != VERSION_STALE || !stale.is_empty())
+        {
             true => Ok(Self {
                 header,
                 parts,
                 splits,
                 shared,
+                stale,
             }),
             false => Err(DecodeError::Range),
         }

@@ -12,6 +12,7 @@ fn keys() -> SetManifest {
     SetManifest {
         splits: Vec::new(),
         shared: None,
+        stale: Vec::new(),
         header: Header {
             kind: BackupSetKind::Keys,
             realm: Realm([0xa0; 16]),
@@ -153,4 +154,18 @@ fn a_scheduled_set_has_version_3_and_the_time_of_its_oldest_part() {
     );
     assert_eq!(SetManifest::decode(&bytes).unwrap(), set);
     assert_eq!((set.saved(), set.finished()), (TimeMs(7), TimeMs(8)));
+}
+
+#[test]
+fn a_set_with_a_group_without_a_quorum_has_version_4_and_that_groups_time() {
+    let mut set = keys();
+    set.stale.push((set.parts[0].group, TimeMs(7)));
+    let (bytes, first) = (set.encode(), keys().encode());
+    let body = first.len() - HASH_BYTES;
+    assert_eq!((bytes[0], &bytes[1..body]), (4, &first[1..body]));
+    assert_eq!(hex::encode(&bytes[body..bytes.len() - HASH_BYTES]), "00010007");
+    assert_eq!(
+        (SetManifest::decode(&bytes).unwrap(), TimeMs(7)),
+        (set.clone(), set.saved())
+    );
 }

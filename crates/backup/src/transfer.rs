@@ -41,6 +41,8 @@ pub struct Stored<'a> {
     pub earlier: Option<&'a SetManifest>,
     /// The splits from which the groups of a backup set of data resulted.
     pub splits: Vec<GroupId>,
+    /// The groups that have no quorum, each with the time up to which its part is complete.
+    pub stale: Vec<(GroupId, eunoe_types::TimeMs)>,
 }
 
 /// A complete and durable backup set.
@@ -176,6 +178,7 @@ impl Destination {
             parts: uploaded,
             splits: stored.splits,
             shared: None,
+            stale: stored.stale,
         };
         let bytes = manifest.encode();
         // Never write a manifest that cannot be read back.

@@ -4,11 +4,12 @@ use eunoe_proto::accountability::Finding;
 use eunoe_proto::cluster::cluster_service_client::ClusterServiceClient;
 use eunoe_proto::cluster::{
     AddNodeRequest, ChangeNodeKeyRequest, CheckClusterRequest, CheckClusterResponse, CheckStopRequest,
-    CheckStopResponse, Clock, ConfirmTimeRequest, DeclareNodeRequest, DecommissionNodeRequest, DocumentKind,
-    DrainNodeRequest, DrainReplicasRequest, GetStatusRequest, GetStatusResponse, LimitDistanceRequest,
-    ListNodesRequest, ListRevocationsRequest, ListRevocationsResponse, ListShardsRequest, MoveReplicaRequest,
-    Node, PromoteNodeRequest, ReadmitNodeRequest, RecordDocumentRequest, RecordSiteRequest,
-    RecordTransferRequest, RemoveNodeRequest, Replication, RevokeKeyRequest, RevokeKeyResponse,
+    CheckStopResponse, Clock, ConfirmTimeRequest, DeclareNodeRequest, DecommissionNodeRequest,
+    DescribeNodeRequest, DescribeNodeResponse, DocumentKind, DrainNodeRequest, DrainReplicasRequest,
+    GetStatusRequest, GetStatusResponse, LimitDistanceRequest, ListNodesRequest, ListRevocationsRequest,
+    ListRevocationsResponse, ListShardsRequest, MoveReplicaRequest, Node, PromoteNodeRequest,
+    ReadmitNodeRequest, RecordDocumentRequest, RecordSiteRequest, RecordTransferRequest, RecoverGroupRequest,
+    RecoverGroupResponse, RemoveNodeRequest, Replication, RevokeKeyRequest, RevokeKeyResponse,
     RevokeTokensRequest, RevokeTokensResponse, RotateRootRequest, RotateRootResponse, SealRequest,
     SetNodeAddressRequest, SetReplicasRequest, ShardRange, SplitGroupsRequest, SuspendNodeRequest,
     SuspensionReason, TransferLeaderRequest, UnsealRequest,
@@ -237,6 +238,22 @@ impl<'a> Cluster<'a> {
         let rpc = |channel, request| async move { stub(channel).split_groups(request).await };
         let request = SplitGroupsRequest { groups };
         Ok(self.client.call(Repeat::Safe, request, rpc).await?.groups)
+    }
+
+    /// Returns the version, the metrics and the settings of the node that responds.
+    pub async fn describe_node(&self) -> Result<DescribeNodeResponse, ClientError> {
+        let rpc = |channel, request| async move { stub(channel).describe_node(request).await };
+        self.client.call(Repeat::Safe, DescribeNodeRequest {}, rpc).await
+    }
+
+    /// Plans the recovery of a data group that has lost its quorum, and starts it if the request accepts the loss.
+    /// Repeat the call until the group has a quorum.
+    pub async fn recover_group(
+        &self,
+        request: RecoverGroupRequest,
+    ) -> Result<RecoverGroupResponse, ClientError> {
+        let rpc = |channel, request| async move { stub(channel).recover_group(request).await };
+        self.client.call(Repeat::Safe, request, rpc).await
     }
 
     /// Starts to move all replicas off a node, or cancels that. Returns the groups of which it still has files.

@@ -236,7 +236,7 @@ impl From<RemoteError> for ApiError {
                 retry: Retry::Never,
                 ..Self::unavailable(
                     "RESTORE_IN_PROGRESS",
-                    "some data groups are not loaded from the restored backup yet; `eunoe cluster status` shows them",
+                    "some data groups are being restored or recovered, and are not loaded yet; `eunoe cluster status` shows them",
                 )
             },
             RemoteError::Malformed => Self::unavailable(

@@ -134,6 +134,11 @@ pub enum NodeError {
          reports completion; do not empty the directory, as it may hold the only copy of the root key"
     )]
     RestoreUnfinished(PathBuf),
+    /// The node must start from a restore, and there was none.
+    #[error(
+        "the configuration has `restored = true`, but nothing is restored into {0}: run `eunoed restore` first"
+    )]
+    NotRestored(PathBuf),
     /// A service ended.
     #[error("a service ended: {0}")]
     Serve(#[source] Box<dyn std::error::Error + Send + Sync>),

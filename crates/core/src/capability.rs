@@ -158,6 +158,8 @@ capabilities! {
         SearchIndex,
         /// Scheduled backup sets share their files, and replicas upload only the new ones.
         ScheduledBackups,
+        /// A data group without a quorum can be recovered, and backed up from one replica.
+        GroupRecovery,
     }
 }
 

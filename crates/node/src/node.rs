@@ -144,6 +144,7 @@ impl Node {
             states: parts.states,
             transport: parts.transport,
             observer: Arc::new(Observer {
+                last_recovery: 0.into(),
                 shared: Arc::downgrade(&shared),
                 hub: Arc::clone(&service_state.hub),
                 rules: Arc::clone(&service_state.rules),

@@ -1,5 +1,6 @@
 //! Updates the keyring and notifies subscribers when a group applies entries or installs a snapshot.
 
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Weak};
 
 use eunoe_chat::chat::Hub;
@@ -8,7 +9,7 @@ use eunoe_cluster::context::NodeContext;
 use eunoe_core::{Effect, control};
 use eunoe_custody::Reconciled;
 use eunoe_raft::StateObserver;
-use eunoe_types::{GroupId, NodeId};
+use eunoe_types::{Fault, GroupId, NodeId};
 
 use crate::quarantine::Rollbacks;
 use crate::residency::transfers::TransferPolicy;
@@ -21,6 +22,8 @@ pub(crate) struct Observer {
     pub(crate) rules: Arc<RuleCache>,
     pub(crate) readers: TransferPolicy,
     pub(crate) rollbacks: Arc<Rollbacks>,
+    /// The number of the last recovery of a group that it has seen.
+    pub(crate) last_recovery: AtomicU32,
 }
 
 impl Observer {
@@ -28,8 +31,23 @@ impl Observer {
         self.shared.upgrade()
     }
 
+    /// Reloads the replica table, and drops what was derived from a group that it recovers.
+    fn follow_table(&self, shared: &NodeContext) -> Result<(), Fault> {
+        let Ok(groups) = shared.groups() else {
+            return Ok(());
+        };
+        groups.reload_table()?;
+        let last = groups.last_recovery();
+        if self.last_recovery.fetch_max(last, Ordering::SeqCst) < last {
+            shared.changed_keys.stop();
+            shared.keyring.with_search_index(|index| index.clear());
+            self.hub.replaced();
+        }
+        Ok(())
+    }
+
     fn reconcile(&self, shared: &NodeContext) {
-        if let Ok(Err(fault)) = shared.groups().map(|groups| groups.reload_table()) {
+        if let Err(fault) = self.follow_table(shared) {
             shared.fail(fault.into());
         }
         if let Some(control) = shared.group(GroupId::CONTROL) {

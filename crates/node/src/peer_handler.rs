@@ -98,12 +98,11 @@ impl ReplicaHandler for Handler {
             .unwrap_or_else(|| stream::empty().boxed())
     }
 
-    fn describe_replicas(&self) -> DescribeReplicasResponse {
-        let replicas = self
-            .shared
-            .groups()
-            .map(|groups| groups.replicas())
-            .unwrap_or_default();
+    async fn describe_replicas(&self) -> DescribeReplicasResponse {
+        let (log_ends, replicas) = match self.shared.groups() {
+            Ok(groups) => (groups.log_ends().await, groups.replicas()),
+            Err(_) => Default::default(),
+        };
         let describe = |replica: &GroupHandle| {
             status::describe(&self.shared, replica)
                 .inspect_err(|fault| self.shared.faults.raise(fault))
@@ -112,6 +111,7 @@ impl ReplicaHandler for Handler {
         DescribeReplicasResponse {
             groups: replicas.iter().filter_map(describe).collect(),
             control: self.shared.group(GroupId::CONTROL).as_ref().and_then(describe),
+            log_ends,
         }
     }
 

@@ -38,12 +38,12 @@ mod usage;
 pub mod watch;
 
 pub use blocking::{Blocking, Panicked, with_low_priority};
-pub use codec::{applied_position, applied_voters, single_member_applied};
+pub use codec::{applied_end, applied_position, applied_voters, recovered_applied, single_member_applied};
 pub use config::RaftConfig;
 pub use error::{MembershipError, ProposeError, ReadError, ServeError, StartError};
 pub use group::{
-    CompactionError, GroupFailure, GroupHandle, GroupStatus, Leadership, Members, Removal, Replication,
-    WeakGroupHandle,
+    CompactionError, GroupFailure, GroupHandle, GroupStatus, Leadership, LogEnd, Members, Removal,
+    Replication, WeakGroupHandle,
 };
 pub use moment::Moment;
 pub use network::{APPLY_INTERVAL, READER_SPAN};

@@ -198,6 +198,11 @@ impl SearchIndex {
             .is_some_and(|own| Arc::ptr_eq(own, table))
     }
 
+    /// Drops all tables, because a recovery has taken a group's data back.
+    pub fn clear(&self) {
+        self.drop_tables(|_| true);
+    }
+
     fn drop_tables(&self, is_dropped: impl Fn(&TenantIndex) -> bool) {
         for table in self.tables().iter().filter(|table| is_dropped(table)) {
             lock(&self.tables).remove(&(table.tenant, table.kind));

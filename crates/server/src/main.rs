@@ -203,7 +203,17 @@ fn restore(args: &Restore) -> Outcome {
         lost: args.lost.clone(),
         spread: args.spread,
     };
-    let restored = runtime.block_on(restore::restore(config, &options))?;
+    let is_set_up = config.restored;
+    report(&runtime.block_on(restore::restore(config, &options))?);
+    if is_set_up {
+        eprintln!(
+            "next: run `systemctl enable --now eunoed` on all new nodes, and then `eunoe cluster finish-restore DIR`"
+        );
+    }
+    Ok(SUCCESS)
+}
+
+fn report(restored: &restore::Restored) {
     let nodes = |nodes: &[u64]| {
         let ids: Vec<String> = nodes.iter().map(ToString::to_string).collect();
         ids.join(", ")
@@ -264,7 +274,6 @@ fn restore(args: &Restore) -> Outcome {
             nodes(&restored.in_the_way)
         );
     }
-    Ok(SUCCESS)
 }
 
 fn release_share(args: &ReleaseShare) -> Outcome {
@@ -272,6 +281,7 @@ fn release_share(args: &ReleaseShare) -> Outcome {
     let (config, runtime) = prepare(&args.file.config)?;
     runtime.block_on(hand_over::hand_over(config, &bootstrap_config))?;
     eprintln!("this node holds nothing of the root key and can never run again");
+    eprintln!("next: wait until `eunoed restore` is complete on the new node");
     Ok(SUCCESS)
 }
 

@@ -28,6 +28,16 @@ pub struct Seq(pub u64);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Incarnation(pub u32);
 
+impl Incarnation {
+    /// The most recoveries of data groups in a realm.
+    pub const RECOVERIES_MAX: u32 = 4_095;
+
+    /// Identifies the data of this incarnation after a recovery, which reuses sequence numbers as a restore does.
+    pub fn after_recovery(self, number: u32) -> Self {
+        Self(self.0 | number << 20)
+    }
+}
+
 /// One of the 256 virtual shards that map to data groups.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct VirtualShard(pub u8);

@@ -89,6 +89,7 @@ impl World {
             }),
             parts: vec![part],
             splits: Vec::new(),
+            stale: Vec::new(),
         };
         Step::Upload(Box::new(set), base.stored_by(node))
     }

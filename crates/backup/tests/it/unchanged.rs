@@ -44,9 +44,9 @@ async fn write(
         header(created),
         &sources,
         Stored {
-            splits: Vec::new(),
             parts,
             earlier,
+            ..Stored::default()
         },
         &count,
     );

@@ -110,20 +110,24 @@ impl CallContext {
         Ok(())
     }
 
-    /// Returns the realm's incarnation. Fails before the bootstrap.
-    pub fn incarnation(&self) -> ApiResult<Incarnation> {
+    /// Returns the realm's incarnation for tokens after a recovery, or 0 for none. Fails before the bootstrap.
+    pub fn incarnation(&self, recovery: u32) -> ApiResult<Incarnation> {
         if let Some(cached) = self.incarnation.get() {
-            return Ok(*cached);
+            return Ok(cached.after_recovery(recovery));
         }
         let genesis = self.groups.control().with_view(control::genesis)??;
         let genesis = genesis
             .ok_or_else(|| ApiError::unavailable("NODE_SEALED", "the realm is not bootstrapped yet"))?;
-        Ok(*self.incarnation.get_or_init(|| genesis.incarnation))
+        Ok(self
+            .incarnation
+            .get_or_init(|| genesis.incarnation)
+            .after_recovery(recovery))
     }
 
     /// Rejects a token from another incarnation, where sequence numbers may refer to different messages.
-    pub fn check_incarnation(&self, given: Incarnation) -> ApiResult<()> {
-        if given == self.incarnation()? {
+    /// `recovery` is the number of the last one that concerns the token.
+    pub fn check_incarnation(&self, given: Incarnation, recovery: u32) -> ApiResult<()> {
+        if given == self.incarnation(recovery)? {
             return Ok(());
         }
         let message = "the data was restored after this position was issued; read again";

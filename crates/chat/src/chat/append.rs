@@ -283,7 +283,7 @@ impl ChatService {
             id: encrypted.id,
             seq: appended.seq,
             time: appended.time,
-            position: self.position(appended.seq, appended.revisions)?,
+            position: self.position(&encrypted.cached, appended.seq, appended.revisions)?,
             replayed: false,
         })
     }

@@ -98,7 +98,7 @@ impl ChatService {
             time: first.view.time,
             // The revision count at the time of the append is unknown, so a tail may report all revisions
             // again.
-            position: self.position(first.view.seq, 0)?,
+            position: self.position(&cached, first.view.seq, 0)?,
             replayed: true,
             erased: first.erased && !withheld,
             withheld,

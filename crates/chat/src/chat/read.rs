@@ -101,7 +101,8 @@ impl ChatService {
         let visit = self.ledger.visit_conversation(tenant, caller, &read).await?;
         let id = read.conversation().id;
         if let Some(token) = token {
-            self.context.check_incarnation(token.incarnation)?;
+            self.context
+                .check_incarnation(token.incarnation, read.conversation().recovery)?;
         }
         if token.is_some_and(|token| (token.conversation, token.backward) != (id, request.backward)) {
             return Err(ApiError::invalid(
@@ -208,7 +209,7 @@ impl ChatService {
             Some(last) if !backward && last < end => Some(Seq(last.0 + 1)),
             Some(_) | None => None,
         };
-        let incarnation = self.context.incarnation()?;
+        let incarnation = self.context.incarnation(self.context.groups.recovery_of(id))?;
         let next = match next {
             Some(from) => Some(MessagesPage {
                 incarnation,

@@ -19,7 +19,7 @@ use crate::cipher::Cipher;
 use crate::gate::PolicyGate;
 use crate::ledger::AccessLedger;
 use crate::retention_rules::RetentionService;
-use crate::storage::cache::ConversationCache;
+use crate::storage::cache::{CachedConversation, ConversationCache};
 
 /// How long an operation waits for queue capacity before its call is rejected.
 pub(super) const CAPACITY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -68,9 +68,9 @@ impl ChatService {
             .await?)
     }
 
-    pub(super) fn position(&self, seq: Seq, revision: u64) -> ApiResult<Position> {
+    pub(super) fn position(&self, of: &CachedConversation, seq: Seq, revision: u64) -> ApiResult<Position> {
         Ok(Position {
-            incarnation: self.context.incarnation()?,
+            incarnation: self.context.incarnation(of.recovery)?,
             control_index: self.context.control_index(),
             seq,
             revision,

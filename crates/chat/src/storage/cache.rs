@@ -36,6 +36,8 @@ pub struct CachedConversation {
     /// Determines when its messages expire.
     pub retention: RetentionClass,
     pub(crate) created: TimeMs,
+    /// The number of its group's last recovery when it was read. A later one may reuse its numbers.
+    pub(crate) recovery: u32,
     tenant: Kid,
     /// The first visitor of a conversation that staff opened, once one has joined.
     visitor: OnceLock<Kid>,
@@ -193,7 +195,7 @@ impl ConversationCache {
 
     /// Returns a conversation of any tenant.
     pub async fn cached(&self, id: &ConversationId) -> ApiResult<Option<Arc<CachedConversation>>> {
-        if let Some(cached) = self.entries.get(id) {
+        if let Some(cached) = self.current(id) {
             cached.learn_visitor(&self.context.groups).await?;
             return Ok(Some(cached));
         }
@@ -207,25 +209,35 @@ impl ConversationCache {
         group: DataGroup<'_>,
         ids: impl Iterator<Item = ConversationId>,
     ) -> ApiResult<()> {
-        let missing = Vec::from_iter(ids.filter(|id| self.entries.get(id).is_none()));
-        let queries = Vec::from_iter(missing.iter().copied().map(query));
+        let missing = ids.filter(|id| self.current(id).is_none());
+        let missing = Vec::from_iter(missing.map(|id| (id, self.context.groups.recovery_of(&id))));
+        let queries = Vec::from_iter(missing.iter().map(|(id, _)| query(*id)));
         for (id, rows) in missing.into_iter().zip(group.ask_all(&queries).await?) {
             self.insert(id, rows);
         }
         Ok(())
     }
 
+    fn current(&self, id: &ConversationId) -> Option<Arc<CachedConversation>> {
+        let cached = self.entries.get(id)?;
+        (cached.recovery == self.context.groups.recovery_of(id)).then_some(cached)
+    }
+
     async fn load(&self, id: &ConversationId) -> ApiResult<Option<Arc<CachedConversation>>> {
-        let group = self.context.groups.of(id);
-        if let Some(cached) = self.insert(*id, group.ask(query(*id)).await?) {
+        let (group, recovery) = (self.context.groups.of(id), self.context.groups.recovery_of(id));
+        if let Some(cached) = self.insert((*id, recovery), group.ask(query(*id)).await?) {
             return Ok(Some(cached));
         }
         self.context.barrier_of(group).await?;
-        Ok(self.insert(*id, group.ask(query(*id)).await?))
+        Ok(self.insert((*id, recovery), group.ask(query(*id)).await?))
     }
 
-    fn insert(&self, id: ConversationId, rows: <Load as Query>::Answer) -> Option<Arc<CachedConversation>> {
-        let cached = Arc::new(from_rows(id, rows)?);
+    fn insert(
+        &self,
+        (id, recovery): (ConversationId, u32),
+        rows: <Load as Query>::Answer,
+    ) -> Option<Arc<CachedConversation>> {
+        let cached = Arc::new(from_rows(id, recovery, rows)?);
         self.entries.insert(id, Arc::clone(&cached));
         Some(cached)
     }
@@ -254,6 +266,7 @@ fn query(id: ConversationId) -> Load {
 
 fn from_rows(
     id: ConversationId,
+    recovery: u32,
     (row, participants, key_sets): <Load as Query>::Answer,
 ) -> Option<CachedConversation> {
     let (row, mut numbers) = (row?, Numbers::default());
@@ -272,6 +285,7 @@ fn from_rows(
         purposes: row.purposes,
         retention: row.retention,
         created: row.created,
+        recovery,
         tenant: row.tenant,
         visitor: OnceLock::new(),
         numbers: Mutex::new(numbers),

@@ -48,6 +48,7 @@ use crate::context::backup_inventory::Inventory;
 pub use crate::context::backup_inventory::can_decrypt;
 pub use drill::DrillReport;
 pub(crate) use drill::{has_fetched, remove_fetched};
+pub use loading::SavedPart;
 
 /// A majority either responds promptly or does not exist.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -131,14 +132,14 @@ impl Backups {
         self.parts.groups.control()
     }
 
-    /// Saves the data, then the key trees. `written` counts bytes. It may return a warning for the operator.
+    /// Saves the data, then the key trees. `written` counts bytes. It also returns warnings for the operator.
     ///
     /// # Errors
     ///
     /// FAILED_PRECONDITION `PLACEMENT` if the policy does not allow the destination's site; ABORTED
     /// `BACKUP_UNDER_WAY` if this node is already creating a backup; UNAVAILABLE `BACKUP_DESTINATION` if a
     /// request to the destination fails, or its directory has vanished or is not mounted.
-    pub async fn create(&self, written: &AtomicU64) -> ApiResult<(Vec<CreatedBackup>, Option<&'static str>)> {
+    pub async fn create(&self, written: &AtomicU64) -> ApiResult<(Vec<CreatedBackup>, Vec<String>)> {
         let Ok(_guard) = self.create_lock.try_lock() else {
             return Err(ApiError {
                 retry: Retry::AfterMs(5_000),
@@ -158,7 +159,11 @@ impl Backups {
         *last = None;
         let keys = self.save_keys(&mut last, written).await;
         let keys = keys.map_err(|error| error.partial("the data was saved but the key trees were not"))?;
-        Ok((vec![data, keys], warning))
+        let stale = data.written.manifest.stale.iter().map(|(group, _)| {
+            format!("group {group} has no quorum, so it was saved from one replica, which may lack acknowledged writes")
+        });
+        let warnings = warning.map(str::to_owned).into_iter().chain(stale).collect();
+        Ok((vec![data, keys], warnings))
     }
 
     /// Saves the key trees. Old shares are destroyed after that, so it refuses a directory without the earlier
@@ -219,7 +224,11 @@ impl Backups {
         let (mut replicas, mut pinned, mut remote) = (Vec::new(), Vec::new(), Vec::new());
         let created = self.time_of(BackupSetKind::Data).await?;
         let shards = self.settled_shards().await?;
-        for id in (1..=shards.count()).map(GroupId) {
+        let without_quorum = self.without_quorum(&shards).await?;
+        for id in (1..=shards.count())
+            .map(GroupId)
+            .filter(|id| !without_quorum.contains(id))
+        {
             match (groups.nodes_of(id), groups.replica(id)) {
                 (nodes, Some(replica)) if nodes.as_ref().is_none_or(|nodes| nodes.is_settled_on(own)) => {
                     pinned.push((id, self.snapshot(&replica).await?));
@@ -229,44 +238,44 @@ impl Backups {
             }
         }
         let name = Header::name_of(created, own);
-        if !remote.is_empty() {
+        if !(remote.is_empty() && without_quorum.is_empty()) {
             self.destination
                 .start(BackupSetKind::Data, &name)
                 .await
                 .map_err(api_error)?;
+        }
+        let (mut parts, mut stale) = (Vec::new(), Vec::new());
+        for id in without_quorum {
+            let (part, saved) = Box::pin(self.request_stale_part(&name, id)).await?;
+            parts.push(part);
+            stale.push((id, saved));
         }
         let requests = Vec::from_iter(
             remote
                 .iter()
                 .map(|(id, nodes)| self.request_part(&name, *id, nodes, written)),
         );
-        let parts = stream::iter(requests)
-            .buffer_unordered(UPLOADS)
-            .try_collect()
-            .await?;
+        let uploads = stream::iter(requests).buffer_unordered(UPLOADS);
+        parts.extend(uploads.try_collect::<Vec<_>>().await?);
         // Everything that the snapshots refer to was committed in the control group before they were built.
         self.control().read_barrier(BARRIER_TIMEOUT).await?;
         // A split is in the table before it changes a state.
         if groups.shards() != shards {
             return Err(RemoteError::Split.into());
         }
-        let (splits, earlier) = (shards.parents().to_vec(), None);
-        let index = self.control().applied().unwrap_or_default().index;
-        let epoch = self.epoch()?;
-        self.write(
-            BackupSetKind::Data,
-            (epoch, index, created),
-            (
-                &pinned,
-                Stored {
-                    parts,
-                    earlier,
-                    splits,
-                },
-            ),
-            written,
-        )
-        .await
+        let stored = Stored {
+            parts,
+            earlier: None,
+            splits: shards.parents().to_vec(),
+            stale,
+        };
+        let position = (
+            self.epoch()?,
+            self.control().applied().unwrap_or_default().index,
+            created,
+        );
+        self.write(BackupSetKind::Data, position, (&pinned, stored), written)
+            .await
     }
 
     /// Uploads only the files that the `last` backup set of key trees does not have, and becomes the last.
@@ -312,6 +321,10 @@ impl Backups {
     /// Returns a snapshot with everything acknowledged before this call, and possibly more.
     async fn snapshot(&self, group: &GroupHandle) -> ApiResult<PinnedSnapshot> {
         group.read_barrier(BARRIER_TIMEOUT).await?;
+        self.snapshot_as_applied(group).await
+    }
+
+    async fn snapshot_as_applied(&self, group: &GroupHandle) -> ApiResult<PinnedSnapshot> {
         let result = self.parts.raft.snapshot(group.id(), SNAPSHOT_TIMEOUT).await;
         result.map_err(|error| match error {
             ReadError::Timeout => {

@@ -5,11 +5,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use eunoe_backup::{BackupError, Header, Part, Source};
-use eunoe_core::ShardMap;
-use eunoe_core::control::{GroupPhase, GroupReplicas};
+use eunoe_core::control::{self, GroupPhase, GroupReplicas};
+use eunoe_core::{Capability, ShardMap};
 use eunoe_proto::peer::{UploadPartRequest, UploadPartResponse};
-use eunoe_raft::{GroupHandle, PinnedSnapshot, TransportError};
-use eunoe_types::{ErrorCode, GroupId, NodeId};
+use eunoe_raft::{PinnedSnapshot, TransportError};
+use eunoe_types::{ErrorCode, GroupId, NodeId, TimeMs};
 
 use super::{BARRIER_TIMEOUT, Backups, api_error};
 use crate::api_error::{ApiError, ApiResult};
@@ -78,6 +78,76 @@ impl Backups {
         Err(ApiError::new(ErrorCode::Unavailable, "BACKUP_PART", message))
     }
 
+    /// Returns the groups that have no quorum, if the cluster can save them from one replica.
+    pub(super) async fn without_quorum(&self, shards: &ShardMap) -> ApiResult<Vec<GroupId>> {
+        let groups = &self.parts.groups;
+        if groups.table().is_none()
+            || !self
+                .control()
+                .with_view(|view| Capability::GroupRecovery.is_enabled(view))??
+        {
+            return Ok(Vec::new());
+        }
+        let lacks_it = async |id| {
+            groups
+                .with_id(id)
+                .barrier(BARRIER_TIMEOUT)
+                .await
+                .is_err()
+                .then_some(id)
+        };
+        let found = futures::future::join_all((1..=shards.count()).map(GroupId).map(lacks_it)).await;
+        Ok(found.into_iter().flatten().collect())
+    }
+
+    /// Has the furthest replica of a group without a quorum upload its part. Returns it with the time up to which it is
+    /// complete, which only an earlier set can show.
+    pub(super) async fn request_stale_part(&self, name: &str, group: GroupId) -> ApiResult<(Part, TimeMs)> {
+        let (groups, own) = (&self.parts.groups, self.parts.node);
+        let failed = |cause: &str| {
+            let advice = format!("start its nodes, or run `eunoe cluster recover-group {group}`");
+            let message = format!("group {group} was not saved: it has no quorum, and {cause}; {advice}");
+            ApiError::new(ErrorCode::Unavailable, "BACKUP_PART", message)
+        };
+        let holders = groups.nodes_of(group).unwrap_or_default().holders();
+        let (Some((_, node)), _) = groups.furthest_replica(group, &holders).await else {
+            return Err(failed("no replica responds"));
+        };
+        let request = UploadPartRequest {
+            group: group.0,
+            name: name.to_owned(),
+            without_quorum: true,
+            ..UploadPartRequest::default()
+        };
+        let answer = match node == own {
+            true => self.upload_part(own, request).await?,
+            false => self
+                .parts
+                .peers
+                .upload_part(node, request, UPLOAD_TIMEOUT)
+                .await
+                .ok(),
+        };
+        let answer = answer.unwrap_or_else(|| refusal("failed to upload it"));
+        if !answer.refusal.is_empty() {
+            return Err(failed(&format!("node {node} {}", answer.refusal)));
+        }
+        let part = Part::from_wire(group, answer.index, &answer.manifest).map_err(api_error)?;
+        match self.find_part(group, None).await? {
+            Some(earlier) if earlier.end.index > part.index => {
+                Err(failed("an earlier backup set has more of it"))
+            }
+            Some(earlier) => Ok((part, earlier.saved)),
+            None => Ok((
+                part,
+                self.control()
+                    .with_view(control::genesis)??
+                    .map(|it| it.created)
+                    .unwrap_or_default(),
+            )),
+        }
+    }
+
     /// Uploads this node's replica for the backup set that `from` has started. `None` if the upload failed.
     pub async fn upload_part(
         &self,
@@ -112,16 +182,20 @@ impl Backups {
             };
             self.destination.write_part(name, &source).await
         };
-        self.answer_with(&replica, upload).await
+        let pinned = match request.without_quorum {
+            true => self.snapshot_as_applied(&replica).await,
+            false => self.snapshot(&replica).await,
+        };
+        self.answer_with(pinned, upload).await
     }
 
-    /// Uploads a current snapshot of a replica, and describes it. `None` if the upload failed.
+    /// Uploads a snapshot of a replica, and describes it. `None` if the upload failed.
     pub(super) async fn answer_with<F: Future<Output = Result<(), BackupError>>>(
         &self,
-        replica: &GroupHandle,
+        pinned: ApiResult<PinnedSnapshot>,
         upload: impl FnOnce(PinnedSnapshot) -> F,
     ) -> ApiResult<Option<UploadPartResponse>> {
-        let pinned = match self.snapshot(replica).await {
+        let pinned = match pinned {
             Ok(pinned) => pinned,
             Err(error) if error.fault.is_some() => return Err(error),
             Err(_) => return Ok(Some(refusal("could not build a current snapshot"))),

@@ -21,7 +21,9 @@ impl Backups {
     ///
     /// FAILED_PRECONDITION `NO_BACKUP` if there is no restorable backup, in which case nothing is removed.
     pub async fn prune(&self, keep: usize, removed: &AtomicU64) -> ApiResult<()> {
-        self.check_loaded()?;
+        if self.is_loading() {
+            return Err(crate::groups::RemoteError::Unloaded.into());
+        }
         self.check_not_rolled_back().await?;
         let mut done = BTreeSet::new();
         loop {

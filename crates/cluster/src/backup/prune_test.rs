@@ -27,6 +27,7 @@ fn set(
     let manifest = SetManifest {
         splits: Vec::new(),
         shared: None,
+        stale: Vec::new(),
         header,
         parts: Vec::new(),
     };
@@ -49,6 +50,7 @@ fn unfinished(created: u64, node: u64, is_removed: bool) -> (BackupSetKind, List
 
 pub(in crate::backup) fn genesis() -> GenesisRow {
     GenesisRow {
+        recoveries: 0,
         realm: Realm::default(),
         incarnation: Incarnation(2),
         levels: 3,

@@ -44,6 +44,9 @@ pub(super) struct File {
     /// Makes this node a recovery holder, which stores only a share of the root key. Requires `join = true`.
     #[serde(default)]
     recovery: bool,
+    /// Lets this node start only after `eunoed restore` has completed, so that it never creates an empty cluster.
+    #[serde(default)]
+    restored: bool,
     /// Ids of `members` that this node accepts as voters although its log does not list them. Set it only
     /// while this node refuses a voter that was promoted in its absence.
     #[serde(default)]
@@ -168,6 +171,7 @@ impl File {
             development: self.development,
             join: self.join,
             recovery: self.recovery,
+            restored: self.restored,
             trusted_voters: self.trusted_voters.into_iter().map(NodeId).collect(),
             placement: self.placement.read()?,
             listen: Listen { client, peer, admin },

@@ -61,6 +61,8 @@ pub struct Config {
     pub join: bool,
     /// Store only a share of the root. Such a node joins an existing cluster.
     pub recovery: bool,
+    /// Start only after a restore into the data directory.
+    pub restored: bool,
     /// The members that this node accepts as voters although its log does not list them.
     pub trusted_voters: Vec<NodeId>,
     /// Where nodes may be located. It is a new realm's initial policy, and applies on this node until the

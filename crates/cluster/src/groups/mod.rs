@@ -11,9 +11,11 @@ mod proposal;
 mod proposer;
 mod query_error;
 mod ranking;
+mod recoveries;
 mod remote;
 mod route;
 pub mod serve;
+mod survivors;
 pub mod table_change;
 mod traffic;
 pub mod usage;
@@ -46,6 +48,7 @@ pub use proposer::may_propose;
 pub use proposer::{may_propose_data, needs_voter};
 pub use query_error::{QueryError, RemoteError};
 pub use ranking::{Ranking, Reachability};
+use recoveries::Recoveries;
 pub use remote::Following;
 pub use remote::RemoteParts;
 use route::Route;
@@ -80,7 +83,7 @@ pub enum SubmitError {
     /// readmitting itself. It had no effect.
     #[error("only another node may propose this command")]
     OtherNode,
-    /// The group is not loaded from the restored backup yet. It had no effect.
+    /// The group is being restored or recovered. It had no effect.
     #[error("the group is not loaded yet")]
     Unloaded,
 }
@@ -108,6 +111,7 @@ pub struct Groups {
     replicas: RwLock<BTreeMap<GroupId, GroupHandle>>,
     table: watch::Sender<Table>,
     clients: Clients,
+    recoveries: Recoveries,
     /// Reports the changes in this node's replicas to other nodes.
     pub changes: ChangeStreams,
     /// Admits the chunks of uploads.
@@ -144,6 +148,7 @@ impl Groups {
                     .collect(),
             ),
             table,
+            recoveries: Recoveries::new(),
             changes: ChangeStreams::default(),
             pacer: Pacer::new(traffic),
             clock: ClusterClock::default(),
@@ -264,8 +269,9 @@ impl Groups {
         {
             // First, so that every group in the table can be reached.
             self.clients.grow(newer.shards());
+            self.leave_recovered(newer)?;
         }
-        self.table.send_if_modified(|table| {
+        let has_changed = self.table.send_if_modified(|table| {
             // Two callers may overtake each other.
             let is_newer = version(read.as_ref()) > version(table.as_deref());
             if is_newer {
@@ -273,6 +279,10 @@ impl Groups {
             }
             is_newer
         });
+        // Last, so that what is read under a new number comes from the recovered group.
+        if let Some(table) = self.table().filter(|_| has_changed) {
+            self.recoveries.update(&table);
+        }
         Ok(())
     }
 

@@ -42,7 +42,10 @@ pub fn needs_voter(command: &[u8]) -> bool {
     let is_report = |change: &ReplicaCommand| {
         matches!(
             change,
-            ReplicaCommand::Moved(_) | ReplicaCommand::Deleted(_) | ReplicaCommand::PhaseEnded(_)
+            ReplicaCommand::Moved(_)
+                | ReplicaCommand::Deleted(_)
+                | ReplicaCommand::PhaseEnded(_)
+                | ReplicaCommand::Unpurged(..)
         )
     };
     matches!(Command::decode(command), Ok(Command::Replicas(change)) if !is_report(&change))
@@ -69,7 +72,8 @@ fn required_sender(command: &Command<'_>) -> Option<NodeId> {
         Command::Replicas(
             ReplicaCommand::Moved(report)
             | ReplicaCommand::Deleted(report)
-            | ReplicaCommand::PhaseEnded(report),
+            | ReplicaCommand::PhaseEnded(report)
+            | ReplicaCommand::Unpurged(report, _),
         ) => Some(report.node),
         Command::GrantRoot { process, .. } => Some(process.node),
         _ => None,

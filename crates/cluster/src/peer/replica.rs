@@ -85,7 +85,7 @@ pub trait ReplicaHandler: Send + Sync + 'static {
     ) -> BoxStream<'static, FollowResponse>;
 
     /// Describes this node's replicas.
-    fn describe_replicas(&self) -> DescribeReplicasResponse;
+    async fn describe_replicas(&self) -> DescribeReplicasResponse;
 
     /// Adds up some rows of a replica. `None` if this node cannot.
     async fn measure_usage(&self, request: MeasureUsageRequest) -> Option<MeasureUsageResponse>;

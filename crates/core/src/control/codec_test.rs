@@ -25,6 +25,7 @@ fn genesis_row() -> impl Strategy<Value = GenesisRow> {
             data_groups,
             created: TimeMs(created),
             log_key: [levels; 32],
+            recoveries: (levels % 3).into(),
             former: vec![
                 PastIncarnation {
                     last: created,

@@ -48,6 +48,7 @@ pub(super) fn apply_genesis(txn: &mut Txn<'_>, new: &Genesis) -> Result<Answer, 
     let row = GenesisRow {
         realm: new.realm,
         incarnation: Incarnation(1),
+        recoveries: 0,
         levels: new.levels,
         data_groups: new.data_groups,
         created: new.time,

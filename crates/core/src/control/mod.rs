@@ -86,6 +86,7 @@ pub use query::{
     page_generation, staged_page, staged_pages, was_granted,
 };
 pub use replicas::command::{ReplicaCommand, ReplicaReport};
+pub use replicas::recovery::{Recovery, RecoverySource};
 pub use replicas::table::{
     GroupPhase, GroupReplicas, NodeSet, ReplicaSettings, ReplicaTable, ReplicaTarget, RestoreSource,
     replica_table,

@@ -26,6 +26,8 @@ pub struct GenesisRow {
     pub log_key: [u8; 32],
     /// The earlier incarnations.
     pub former: Vec<PastIncarnation>,
+    /// The number of times that a data group was recovered, in all incarnations.
+    pub recoveries: u32,
 }
 
 /// An earlier incarnation, as far as its successor knows it.
@@ -135,6 +137,9 @@ impl GenesisRow {
         self.former.iter().for_each(|past| {
             e.varint(past.last).varint(past.leaf);
         });
+        if self.recoveries > 0 {
+            e.varint(self.recoveries.into());
+        }
         e.finish()
     }
 
@@ -155,6 +160,12 @@ impl GenesisRow {
                     leaf: d.varint()?,
                 })
             })?,
+            recoveries: match d.is_empty() {
+                true => 0,
+                false => Some(d.varint_u32()?)
+                    .filter(|count| *count > 0)
+                    .ok_or(DecodeError::Range)?,
+            },
         };
         d.finish()?;
         Ok(row)

@@ -263,6 +263,7 @@ fn parse_other_leaf(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
         }
         "backup"
         | "distance-limit"
+        | "group-recovered"
         | "node-claims"
         | "node-document"
         | "node-key-announced"

@@ -46,7 +46,7 @@ pub(super) async fn check(shared: &NodeContext, request: RemovalRequest) -> ApiR
     if let Some((id, _)) = loaded.iter().zip(barriers).find(|(_, passed)| passed.is_err()) {
         let message = format!(
             "group {id}: too few of its replicas respond, and without this node it could stop permanently: start them; \
-             if they will never run again, restore a backup"
+             if they will never run again, run `eunoe cluster recover-group {id}`"
         );
         return Err(ApiError::new(
             ErrorCode::FailedPrecondition,

@@ -15,14 +15,12 @@ use eunoe_raft::{GroupHandle, RaftNode, ReadError};
 use eunoe_types::{Fault, GroupId};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 
-use super::{BARRIER_TIMEOUT, RETRY, confirmed, end_phase, members, propose, split};
+use super::{BARRIER_TIMEOUT, RETRY, confirmed, members, propose, split};
 
 /// Interval between warnings while recovery to the committed index is in progress.
 const RECOVERY_REPORT: Duration = Duration::from_secs(30);
 /// Number of stored replicas that start together.
 const CONCURRENT_STARTS: usize = 8;
-/// The delay after a group could not be loaded from a backup.
-const LOAD_RETRY: Duration = Duration::from_secs(5);
 
 /// This node's replicas of the data groups.
 #[derive(Clone)]
@@ -63,7 +61,7 @@ impl LocalReplicas {
         let (has_table, mut starts) = (table.is_some(), Vec::new());
         for id in (1..=count).map(GroupId).filter(|_| !config.recovery) {
             let stored = self.raft.stored(id);
-            if stored.has_entries || !(has_table || stored.was_deleted) {
+            if !stored.is_abandoned && (stored.has_entries || !(has_table || stored.was_deleted)) {
                 starts.push(self.raft.start_group(id, Arc::clone(&self.machine)));
             }
         }
@@ -107,11 +105,11 @@ impl LocalReplicas {
     }
 
     async fn follow(self, id: GroupId) -> Result<(), NodeError> {
-        let mut table = self.shared.groups()?.watch_table();
+        let (mut table, mut awaited) = (self.shared.groups()?.watch_table(), 0);
         // The groups are gone when the node is shutting down.
         while let Ok(groups) = self.shared.groups() {
             table.mark_unchanged();
-            let is_done = self.step(&groups, id).await?;
+            let is_done = self.step(&groups, id, &mut awaited).await?;
             drop(groups);
             if !is_done {
                 wait_changed(&mut table, RETRY).await;
@@ -122,12 +120,13 @@ impl LocalReplicas {
         Ok(())
     }
 
-    /// Returns whether the replica and the route match the table.
-    async fn step(&self, groups: &Arc<Groups>, id: GroupId) -> Result<bool, NodeError> {
+    /// Returns whether the replica and the route match the table. `awaited` is the last recovery of the group for which
+    /// this process has awaited the leases.
+    async fn step(&self, groups: &Arc<Groups>, id: GroupId, awaited: &mut u32) -> Result<bool, NodeError> {
         let (own, Some(nodes)) = (self.shared.config.node_id, groups.nodes_of(id)) else {
             return Ok(true);
         };
-        if !nodes.is_settled_on(own) {
+        if !nodes.is_settled_on(own) || nodes.is_recovering() {
             self.route(groups, id, None)?;
         }
         let replica = groups.replica(id);
@@ -137,14 +136,15 @@ impl LocalReplicas {
             nodes.is_settled_on(own) && is_unloaded,
         );
         if replica.is_some() != runs || deletes || loads {
-            let is_running = replica.is_some();
+            // The last replica of a group is the source of its recovery.
+            let must_delete = replica.is_some() && !nodes.is_recovering();
             drop(replica);
             if confirmed(groups, id).await.as_ref() != Some(&nodes) {
                 return Ok(false);
             }
-            match (runs, loads && !is_running) {
+            match (runs, loads && !must_delete) {
                 (true, _) => self.create(groups, id, &nodes).await?,
-                (false, true) => self.load(groups, id, &nodes).await?,
+                (false, true) => self.load(groups, (id, &nodes), awaited).await?,
                 (false, false) => self.delete(groups, id, deletes.then_some(nodes.version)).await?,
             }
             return Ok(false);
@@ -154,6 +154,11 @@ impl LocalReplicas {
             return Ok(true);
         };
         let has_caught_up = replica.read_barrier(BARRIER_TIMEOUT).await.is_ok();
+        // The group may have been recovered on other nodes meanwhile.
+        let has_caught_up = has_caught_up
+            && groups
+                .nodes_of(id)
+                .is_some_and(|now| now.recovery == nodes.recovery);
         self.route(groups, id, has_caught_up.then_some(replica))?;
         Ok(has_caught_up)
     }
@@ -184,31 +189,6 @@ impl LocalReplicas {
         self.shared.record_snapshot_install();
         tracing::info!(group = %id, "started a replica");
         failpoint::reached(Failpoint::ReplicaStarted);
-        Ok(())
-    }
-
-    /// Loads a group from the backup that is being restored. The group starts once the table has the report, because
-    /// until then the table may assign it to another node.
-    async fn load(&self, groups: &Groups, id: GroupId, nodes: &GroupReplicas) -> Result<(), NodeError> {
-        let loaded = match self.backups.get() {
-            Some(backups) => backups.load_part(id).await,
-            None => {
-                tracing::warn!(group = %id, "this node must load a group, but has no backup destination");
-                tokio::time::sleep(LOAD_RETRY).await;
-                return Ok(());
-            }
-        };
-        match loaded {
-            Ok(()) if end_phase(groups, id, nodes).await => {
-                tracing::info!(group = %id, "loaded a group from the backup")
-            }
-            Ok(()) => {}
-            Err(error) => {
-                tracing::warn!(group = %id, cause = %error.message, "failed to load a group from the backup; retrying");
-                error.fault.map_or(Ok(()), Err)?;
-                tokio::time::sleep(LOAD_RETRY).await;
-            }
-        }
         Ok(())
     }
 

@@ -4,9 +4,11 @@
 
 pub(crate) mod balancer;
 pub mod disk;
+mod loading;
 pub(crate) mod local;
 mod members;
 pub mod operator;
+pub mod recovery;
 pub(crate) mod split;
 pub mod status;
 

@@ -27,7 +27,7 @@ pub async fn set_replicas(
 ) -> ApiResult<()> {
     let groups = caught_up(shared).await?;
     let settings = change(groups.table().map(|table| table.settings).unwrap_or_default());
-    check_version(&groups)?;
+    check_version(&groups, Capability::ReplicaTable)?;
     let (nodes, table) = (
         Absences::default().survey(shared, &groups, settings).await?,
         groups.table(),
@@ -197,11 +197,8 @@ pub async fn split_groups(shared: &NodeContext, wanted: u32) -> ApiResult<u32> {
     Ok(groups.shards().count())
 }
 
-fn check_version(groups: &Groups) -> ApiResult<()> {
-    if !groups
-        .control()
-        .with_view(|view| Capability::ReplicaTable.is_enabled(view))??
-    {
+pub(super) fn check_version(groups: &Groups, wanted: Capability) -> ApiResult<()> {
+    if !groups.control().with_view(|view| wanted.is_enabled(view))?? {
         return Err(ApiError::precondition(
             "UPGRADE_UNDER_WAY",
             "not all nodes run a release that supports this yet",
@@ -210,7 +207,7 @@ fn check_version(groups: &Groups) -> ApiResult<()> {
     Ok(())
 }
 
-async fn caught_up(shared: &NodeContext) -> ApiResult<Arc<Groups>> {
+pub(super) async fn caught_up(shared: &NodeContext) -> ApiResult<Arc<Groups>> {
     let groups = running(shared)?;
     check_quorum(shared).await?;
     check_may_change(shared, groups.control())?;
@@ -231,7 +228,7 @@ async fn caught_up(shared: &NodeContext) -> ApiResult<Arc<Groups>> {
     Ok(groups)
 }
 
-fn table(groups: &Groups) -> ApiResult<Arc<ReplicaTable>> {
+pub(super) fn table(groups: &Groups) -> ApiResult<Arc<ReplicaTable>> {
     groups.table().ok_or_else(|| {
         ApiError::precondition(
             "REPLICAS_NOT_SET",
@@ -255,7 +252,7 @@ fn check_enough(nodes: usize, settings: ReplicaSettings) -> ApiResult<()> {
     ))
 }
 
-fn in_progress(message: &'static str) -> ApiError {
+pub(super) fn in_progress(message: &'static str) -> ApiError {
     ApiError {
         retry: Retry::AfterMs(1_000),
         ..ApiError::unavailable("CHANGE_UNDER_WAY", message)
@@ -263,7 +260,7 @@ fn in_progress(message: &'static str) -> ApiError {
 }
 
 /// Proposes a change, and waits until this node has applied it.
-async fn propose(groups: &Groups, change: ReplicaCommand) -> ApiResult<()> {
+pub(super) async fn propose(groups: &Groups, change: ReplicaCommand) -> ApiResult<()> {
     let reply = groups
         .propose_control(Command::Replicas(change).encode().into())
         .await?;

@@ -86,6 +86,7 @@ fn placed(id: GroupId, nodes: &GroupReplicas, views: &[proto::Group], own: NodeI
         leaving: ids(&nodes.leaving),
         deleting: ids(&nodes.deleting),
         preferred_leader: Some(nodes.leader.0),
+        recovering: nodes.is_recovering(),
         phase: match nodes.phase {
             GroupPhase::Running => proto::GroupPhase::Unspecified,
             GroupPhase::Splitting => proto::GroupPhase::Splitting,

@@ -35,8 +35,15 @@ pub(crate) async fn purge(shared: Arc<NodeContext>) -> Result<(), NodeError> {
         let mut has_more = false;
         for group in shared.groups()?.replicas() {
             let started = Instant::now();
+            // A recovery may undo redactions.
+            let recovery = shared.groups()?.nodes_of(group.id()).map(|it| it.recovery.number);
             if group.leadership().is_leader
-                && step(&shared, &group, redacted.entry(group.id()).or_default()).await?
+                && step(
+                    &shared,
+                    &group,
+                    redacted.entry((group.id(), recovery)).or_default(),
+                )
+                .await?
             {
                 has_more = true;
                 sleep(started.elapsed().max(DELAY_MIN)).await;

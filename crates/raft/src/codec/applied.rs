@@ -9,8 +9,8 @@ use openraft::vote::RaftLeaderId as _;
 use super::ids::{get_log_id, put_log_id};
 use super::membership::{get_stored_membership, put_stored_membership};
 use super::{decode_exact, get_option, put_option, versioned};
-use crate::Node;
 use crate::types::{LeaderId, LogId, Membership, StoredMembership, position};
+use crate::{LogEnd, Node};
 
 /// Encodes the last applied log id and membership.
 pub(crate) fn encode_applied(last: Option<&LogId>, members: &StoredMembership) -> Vec<u8> {
@@ -32,9 +32,28 @@ pub(crate) fn decode_applied(bytes: &[u8]) -> Result<(Option<LogId>, StoredMembe
 /// New entries follow `index`. The position has term 0, so that any term in which the member is elected is
 /// later.
 pub fn single_member_applied(index: u64, member: NodeId, node: Node) -> Result<Vec<u8>, DecodeError> {
+    Ok(first_applied(index, single_member(member, node)?))
+}
+
+fn single_member(member: NodeId, node: Node) -> Result<Membership, DecodeError> {
     let (voters, nodes) = (BTreeSet::from([member.0]), BTreeMap::from([(member.0, node)]));
-    let members = Membership::new(vec![voters], nodes).map_err(|_| DecodeError::Range)?;
-    Ok(first_applied(index, members))
+    Membership::new(vec![voters], nodes).map_err(|_| DecodeError::Range)
+}
+
+/// The terms and indexes after a recovery start at its number times this, above all that the group has had.
+pub(crate) const RECOVERY_STEP: u64 = 1 << 40;
+
+/// Encodes the applied position with which a group restarts after a recovery, with a single member.
+pub fn recovered_applied(recovery: u32, member: NodeId, node: Node) -> Result<Vec<u8>, DecodeError> {
+    let first = u64::from(recovery) * RECOVERY_STEP;
+    let last = LogId::new(LeaderId::new(first, 0), first);
+    let members = StoredMembership::new(Some(last), single_member(member, node)?);
+    Ok(encode_applied(Some(&last), &members))
+}
+
+/// Extracts the last entry from a state engine's encoded applied position.
+pub fn applied_end(bytes: &[u8]) -> Result<Option<LogEnd>, DecodeError> {
+    Ok(decode_applied(bytes)?.0.as_ref().map(LogEnd::of))
 }
 
 /// Encodes the applied position of a state from which a new log starts.

@@ -22,8 +22,8 @@ use eunoe_types::{DecodeError, Decoder, Encoder};
 pub(crate) use append::{
     ENTRIES_MAX, decode_append, decode_append_result, encode_append, encode_append_result,
 };
-pub use applied::{applied_position, applied_voters, single_member_applied};
-pub(crate) use applied::{decode_applied, encode_applied, first_applied};
+pub(crate) use applied::{RECOVERY_STEP, decode_applied, encode_applied, first_applied};
+pub use applied::{applied_end, applied_position, applied_voters, recovered_applied, single_member_applied};
 pub(crate) use entry::{decode_entry, encode_entry};
 pub(crate) use frame::{
     PARTS_MAX, RequestPart, ResponsePart, decode_requests, decode_responses, encode_requests,

@@ -15,6 +15,8 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(60);
 pub struct StoredLog {
     /// Whether it has entries, or has purged some.
     pub has_entries: bool,
+    /// Whether a recovery has given up these entries, so that the group must not start with them.
+    pub is_abandoned: bool,
     /// Whether a replica of the group was ever deleted on this node.
     pub was_deleted: bool,
 }
@@ -30,6 +32,12 @@ impl RaftNode {
     ///
     /// It waits until all handles of the group are dropped, so that no reader finds its state closed.
     pub async fn delete_group(&self, group: GroupId) -> Result<(), Fault> {
+        self.stop_group(group).await;
+        self.inner.starter.delete(group).await
+    }
+
+    /// Stops a replica if it runs, and waits until its files are unused.
+    pub async fn stop_group(&self, group: GroupId) {
         let groups = &self.inner.groups;
         let running = groups
             .write()
@@ -43,11 +51,10 @@ impl RaftNode {
             );
             drop(handle);
             while !users.wait(REPORT_INTERVAL).await {
-                tracing::warn!(%group, "a stopped replica is still in use, so it is not deleted yet");
+                tracing::warn!(%group, "a stopped replica is still in use, so its files stay as they are");
             }
             // An abandoned transfer may still be writing.
             drop(receiving.lock().await);
         }
-        self.inner.starter.delete(group).await
     }
 }

@@ -11,7 +11,7 @@ use super::RaftNode;
 use crate::GroupHandle;
 use crate::codec::first_applied;
 use crate::state::machine::blocking;
-use crate::state::{GroupState, stored_position};
+use crate::state::{GroupState, Snapshots, stored_position};
 
 impl GroupHandle {
     /// Whether this replica's state is frozen, so that it can be copied for `child`.
@@ -64,16 +64,29 @@ impl RaftNode {
         blocking(mode, move || {
             if let Some(from) = from {
                 state.replace(&from)?;
-                state.commit(&mut |_| Ok((Changes::new(), applied.clone())))?;
             }
-            if is_fetched && snapshots.current().is_none() {
-                snapshots.build_like(&snapshots, |into| state.checkpoint(into))?;
+            match is_fetched {
+                true => start_at(&*state, &snapshots, &applied),
+                false => snapshots.clean(),
             }
-            snapshots.clean()
         })
         .await?;
         Ok(fetched.map(drop))
     }
+}
+
+/// Durably gives a state the position `applied`, with a snapshot for the replicas that join.
+pub(super) fn start_at(state: &dyn GroupState, snapshots: &Snapshots, applied: &[u8]) -> Result<(), Fault> {
+    if state.applied()?.as_deref() != Some(applied) {
+        state.commit(&mut |_| Ok((Changes::new(), applied.to_vec())))?;
+    }
+    if snapshots
+        .current()
+        .is_none_or(|it| it.on_disk().meta() != applied)
+    {
+        snapshots.build_like(snapshots, |into| state.checkpoint(into))?;
+    }
+    snapshots.clean()
 }
 
 /// Turns a copy of the parent's state into the first state of `group`, with the parent's members. Any other state stays

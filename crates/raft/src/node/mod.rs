@@ -7,6 +7,7 @@ mod fork;
 mod frames;
 mod maintenance;
 mod pinned_snapshot;
+mod rebuild;
 mod recovery;
 mod serve;
 mod start;

@@ -12,6 +12,7 @@ use openraft::errors::Fatal;
 
 use super::{NodeParts, StoredLog, first_state, recovery};
 use crate::admission::Admission;
+use crate::codec::{RECOVERY_STEP, decode_stored_vote};
 use crate::group::{
     Barrier, GroupFailure, GroupInner, LeaderContact, Senders, Tombstone, campaign_at_startup,
     complete_interrupted_changes, follow_successors, watch_leadership,
@@ -22,7 +23,7 @@ use crate::rounds::Rounds;
 use crate::state::machine::GroupRaft;
 use crate::state::{GroupState, Slot, Snapshots, StateMachine};
 use crate::tasks::TaskSet;
-use crate::types::TypeConfig;
+use crate::types::{TypeConfig, Vote};
 use crate::usage::{UsageToken, UsageWaiter, usage_token};
 use crate::{GroupHandle, Leadership, Panicked, StartError, watch};
 
@@ -105,18 +106,24 @@ impl Starter {
     /// Returns what the log has of a group.
     pub(super) fn stored(&self, group: GroupId) -> StoredLog {
         let log = self.parts.log.group(group);
+        let last = log.last.or(log.purged.map(|(index, _)| index));
+        let vote = log.vote.and_then(|vote| decode_stored_vote(&vote).ok());
+        let is_later = |(vote, last): (Vote, u64)| vote.leader_id.term / RECOVERY_STEP > last / RECOVERY_STEP;
         StoredLog {
-            has_entries: log.last.is_some() || log.purged.is_some(),
+            has_entries: last.is_some(),
+            is_abandoned: vote.zip(last).is_some_and(is_later),
             was_deleted: log.tombstone.is_some(),
         }
     }
 
+    /// Opens the log of a group that does not run.
+    pub(super) fn open_log(&self, group: GroupId) -> LogStore {
+        LogStore::new(group, self.parts.log.clone(), usage_token().0)
+    }
+
     /// Deletes the entries and files of a group that does not run.
     pub(super) fn delete(&self, group: GroupId) -> BoxFuture<'_, Result<(), Fault>> {
-        let (log, states) = (
-            LogStore::new(group, self.parts.log.clone(), usage_token().0),
-            Arc::clone(&self.parts.states),
-        );
+        let (log, states) = (self.open_log(group), Arc::clone(&self.parts.states));
         Box::pin(async move {
             // The log first: a state without a log can be opened, but a purged log without a state cannot.
             log.clear()

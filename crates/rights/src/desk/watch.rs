@@ -114,7 +114,7 @@ impl DeskService {
             ))
         })??;
         Ok(Position {
-            incarnation: self.context.incarnation()?,
+            incarnation: self.context.incarnation(self.context.groups.last_recovery())?,
             erasures: newest.first().map_or(0, |(_, row)| row.number + 1),
             rule_change,
             changes,
@@ -144,7 +144,8 @@ impl DeskService {
             let map = self.context.groups.shards();
             index::extend(&map, &mut given.changes);
             index::extend(&map, &mut position.changes);
-            self.context.check_incarnation(given.incarnation)?;
+            self.context
+                .check_incarnation(given.incarnation, self.context.groups.last_recovery())?;
             position = Some(given)
                 .filter(|given| given.precedes(&position))
                 .ok_or_else(invalid)?;
@@ -246,6 +247,9 @@ impl Watch {
     async fn affected(&mut self, changes: &mut InboxChanges) -> ApiResult<Vec<ConversationId>> {
         let (groups, tenant) = (&self.desk.context.groups, self.tenant);
         let now = self.desk.watch_position(tenant, self.position.changes.clone())?;
+        self.desk
+            .context
+            .check_incarnation(self.position.incarnation, groups.last_recovery())?;
         let old = std::mem::replace(&mut self.position, now.clone());
         if now == old {
             return Ok(Vec::new());

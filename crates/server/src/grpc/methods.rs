@@ -237,6 +237,8 @@ const METHODS: &[(&str, &[Row])] = &[
             ("SetReplicas", OPERATORS),
             ("MoveReplica", OPERATORS),
             ("SplitGroups", OPERATORS),
+            ("DescribeNode", OPERATORS),
+            ("RecoverGroup", OPERATORS),
             ("DrainReplicas", OPERATORS),
             ("DecommissionNode", OPERATORS),
             ("Seal", OPERATORS),

@@ -202,7 +202,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         &self,
         _request: Request<DescribeReplicasRequest>,
     ) -> Result<Response<DescribeReplicasResponse>, Status> {
-        Ok(Response::new(self.handler.describe_replicas()))
+        Ok(Response::new(self.handler.describe_replicas().await))
     }
 
     async fn measure_usage(

@@ -49,7 +49,7 @@ use crate::tls::TlsMaterial;
 use backup_sets::CandidateSets;
 pub use error::RestoreError;
 use stage::Stage;
-pub(crate) use stage::check;
+pub(crate) use stage::{check, check_expected};
 use target::Target;
 use trees::SelectedKeyTrees;
 

@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::{fs, io};
 
+use eunoe_cluster::config::Config;
 use eunoe_cluster::node_error::NodeError;
 use eunoe_types::Fault;
 use serde::{Deserialize, Serialize};
@@ -57,5 +58,13 @@ pub(crate) fn check(data_dir: &Path) -> Result<(), NodeError> {
     match Stage::read(data_dir)? {
         None | Some(Stage::Complete(_)) => Ok(()),
         Some(Stage::Laying | Stage::Dismissing(_)) => Err(NodeError::RestoreUnfinished(data_dir.to_owned())),
+    }
+}
+
+/// Rejects a data directory without a restore if the configuration expects one. It creates no file.
+pub(crate) fn check_expected(config: &Config) -> Result<(), NodeError> {
+    match config.restored && Stage::read(&config.data_dir)?.is_none() {
+        true => Err(NodeError::NotRestored(config.data_dir.clone())),
+        false => Ok(()),
     }
 }

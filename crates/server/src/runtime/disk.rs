@@ -37,6 +37,7 @@ impl Disk {
     /// Opens all storage. Rejects a data directory of another node, realm or number of groups.
     pub(super) fn open(config: &Config) -> Result<Self, NodeError> {
         let root = &config.data_dir;
+        restore::check_expected(config)?;
         create_dir(root)?;
         hand_over::check(root)?;
         restore::check(root)?;

@@ -163,7 +163,7 @@ fn signed(sender: NodeId, keys: &[u8]) -> Vec<u8> {
 /// Answers each query with itself, and reports each added conversation.
 #[tonic::async_trait]
 impl ReplicaHandler for Handler {
-    fn describe_replicas(&self) -> DescribeReplicasResponse {
+    async fn describe_replicas(&self) -> DescribeReplicasResponse {
         DescribeReplicasResponse::default()
     }
 

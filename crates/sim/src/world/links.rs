@@ -180,7 +180,7 @@ impl PeerTransport for Links {
 #[async_trait::async_trait]
 impl ReplicaCalls for Links {
     async fn describe_replicas(&self, to: NodeId) -> Result<DescribeReplicasResponse, TransportError> {
-        let serve = move |core: Node| boxed(async move { Some(core.handler().describe_replicas()) });
+        let serve = move |core: Node| boxed(async move { Some(core.handler().describe_replicas().await) });
         self.call_node(to, Duration::from_secs(1), None, serve)
             .await?
             .ok_or(TransportError::Refused)

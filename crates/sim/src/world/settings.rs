@@ -65,6 +65,7 @@ pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId], moves: bool) -> Confi
         development: true,
         join,
         recovery: false,
+        restored: false,
         trusted_voters: Vec::new(),
         placement: Policy::Eu27,
         listen: Listen {

@@ -7,6 +7,7 @@ mod lifecycle;
 mod outages;
 pub(crate) mod quota;
 mod reflection;
+mod runbook;
 mod scrub;
 mod setup;
 mod telemetry;

@@ -46,7 +46,7 @@ async fn erase_and_purge(client: &Client, name: &str) -> String {
     erasure
 }
 
-async fn until_purged(client: &Client, erasure: &str) {
+pub(super) async fn until_purged(client: &Client, erasure: &str) {
     until_true("all nodes attest that their files are purged", async || {
         let erasure = client.erasures().get(erasure).await.unwrap();
         erasure.purge_time.is_some()

@@ -7,6 +7,7 @@ mod drills;
 mod incarnations;
 mod interrupted;
 mod key_change;
+mod lost_group;
 mod minio;
 mod missing_destination;
 mod outage;

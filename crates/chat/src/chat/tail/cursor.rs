@@ -268,6 +268,7 @@ impl Cursor {
 
     pub(super) fn position(&self, Subscriber { chat, .. }: &Subscriber) -> ApiResult<Position> {
         chat.position(
+            self.watched().conversation(),
             chat.position_seq(self.watched().read.viewer(), self.last)?,
             self.revision,
         )

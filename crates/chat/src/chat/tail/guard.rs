@@ -192,6 +192,9 @@ impl Watched {
     fn check_state(&self, checked: &mut Checked) -> ApiResult<()> {
         // Before the check, so that a fence in between counts as a new alert.
         checked.alerts = self.chat.hub.alerts();
+        let (context, conversation) = (&self.chat.context, self.conversation());
+        let started = context.incarnation(conversation.recovery)?;
+        context.check_incarnation(started, context.groups.recovery_of(&conversation.id))?;
         self.check_rules(checked)?;
         match self.is_affected(checked)? {
             true => Err(resumable(ApiError::new(

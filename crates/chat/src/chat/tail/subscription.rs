@@ -157,7 +157,12 @@ impl Subscriber {
         let sight = Sight { desk, viewer };
         let revisions = head.as_ref().map_or(0, |head| head.revisions);
         let head = sight.shown(head.map_or(Seq(0), |head| head.last_seq));
-        let (last, position) = self.start(request.start, &sight, head, revisions)?;
+        let (last, position) = self.start(
+            request.start,
+            (&sight, read.conversation().recovery),
+            head,
+            revisions,
+        )?;
         let (watched, checked) = Watched::start(Arc::clone(chat), read, Arc::clone(&listener.keys))?;
         watched.learn_all(|answer| listener.learn(answer)).await?;
         // The screen may have passed a fence before the hub knew its key.
@@ -205,7 +210,7 @@ impl Subscriber {
     fn start(
         &self,
         start: TailStart,
-        sight: &Sight,
+        (sight, recovery): (&Sight, u32),
         head: Seq,
         revisions: u64,
     ) -> ApiResult<(Seq, Option<Position>)> {
@@ -217,15 +222,23 @@ impl Subscriber {
             )),
             TailStart::After(seq) => Ok((seq, None)),
             TailStart::Position(token) => self
-                .resume(&token, sight, head, revisions)
+                .resume(&token, (sight, recovery), head, revisions)
                 .map(|at| (at.seq, Some(at))),
         }
     }
 
-    fn resume(&self, token: &str, sight: &Sight, head: Seq, revisions: u64) -> ApiResult<Position> {
+    fn resume(
+        &self,
+        token: &str,
+        (sight, recovery): (&Sight, u32),
+        head: Seq,
+        revisions: u64,
+    ) -> ApiResult<Position> {
         let mut position = Position::decode(token, "position")?;
         position.seq = resumed(sight, position.seq);
-        self.chat.context.check_incarnation(position.incarnation)?;
+        self.chat
+            .context
+            .check_incarnation(position.incarnation, recovery)?;
         if position.seq > head || position.revision > revisions {
             return Err(ApiError::invalid("position", "must belong to this conversation"));
         }

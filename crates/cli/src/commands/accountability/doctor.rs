@@ -1,5 +1,7 @@
 //! `eunoe doctor`: checks the cluster or a tenant, and states how to fix each problem.
 
+use std::path::PathBuf;
+
 use clap::Args;
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::options::Global;
@@ -17,6 +19,10 @@ pub(crate) struct DoctorArgs {
     /// Exit with 1 for a warning too, not only for a failure
     #[arg(long)]
     strict: bool,
+    /// Also write a ZIP archive for a bug report: the status, the findings, and each node's version, metrics and settings.
+    /// It has the nodes' addresses, but no secret and no personal data
+    #[arg(long, value_name = "FILE", conflicts_with = "gdpr")]
+    bundle: Option<PathBuf>,
 }
 
 /// Runs the command.
@@ -33,6 +39,9 @@ pub(crate) async fn run(global: &Global, arguments: DoctorArgs) -> Result<(), Fa
     let tally = Tally::of(&findings);
     if global.output == Output::Text {
         output::bytes(format!("{}\n", tally.text()).as_bytes())?;
+    }
+    if let Some(path) = &arguments.bundle {
+        Box::pin(super::bundle::write(global, path, &findings)).await?;
     }
     tally.verdict(arguments.strict)
 }

@@ -3,6 +3,7 @@
 
 pub(crate) mod accesses;
 pub(crate) mod breach;
+mod bundle;
 pub(crate) mod doctor;
 pub(crate) mod document;
 pub(crate) mod evidence;

@@ -2,7 +2,9 @@
 
 mod backup;
 mod clock;
+mod finish_restore;
 mod members;
+mod recover;
 mod replicas;
 mod revoke;
 mod rotate;
@@ -133,6 +135,9 @@ pub(crate) enum ClusterCommand {
     /// Rehearse disaster recovery
     #[command(subcommand)]
     Drill(Drill),
+    /// Make a cluster of the nodes of `eunoe setup restore`, once they run: add them, promote the voters, load the data
+    /// and back up. After a failure, run it again
+    FinishRestore(finish_restore::FinishArgs),
     /// Replace the root key, for example because a vault may have been copied
     RotateRoot(rotate::RotateArgs),
     /// Confirm the time after a clock jump or a long stop, or take it back
@@ -157,6 +162,9 @@ pub(crate) enum ClusterCommand {
         /// Number of data groups, at most 64
         groups: u32,
     },
+    /// Start a data group again that has lost most of its replicas. Without --accept-data-loss, only show what would be
+    /// lost. It needs `set-replicas`
+    RecoverGroup(recover::RecoverArgs),
     /// Transfer the leadership of one group
     TransferLeader {
         /// Id of the group; 0 is the control group
@@ -222,7 +230,10 @@ fn timeout_for(command: &ClusterCommand) -> Option<Duration> {
             | ClusterCommand::Remove { .. }
             | ClusterCommand::Drain(_)
     );
-    is_long.then_some(CHANGE_TIMEOUT)
+    let is_recovery = matches!(command, ClusterCommand::RecoverGroup(_));
+    is_long
+        .then_some(CHANGE_TIMEOUT)
+        .or(is_recovery.then_some(recover::TIMEOUT))
 }
 
 async fn transfer(global: &Global, cluster: &Cluster<'_>, group: u32, to: u64) -> Result<(), Failure> {
@@ -302,6 +313,13 @@ async fn backups(
 
 /// Runs the command.
 pub(crate) async fn run(global: &Global, command: ClusterCommand) -> Result<(), Failure> {
+    if let ClusterCommand::FinishRestore(args) = &command {
+        return Box::pin(finish_restore::run(global, args)).await;
+    }
+    Box::pin(run_connected(global, command)).await
+}
+
+async fn run_connected(global: &Global, command: ClusterCommand) -> Result<(), Failure> {
     let client = operator_client(global, timeout_for(&command)).await?;
     let cluster = client.cluster();
     match command {
@@ -352,6 +370,7 @@ pub(crate) async fn run(global: &Global, command: ClusterCommand) -> Result<(), 
         ClusterCommand::Site(args) => controls::record_site(global, &cluster, args).await,
         ClusterCommand::DistanceLimit(limit) => controls::limit_distance(global, &cluster, &limit).await,
         ClusterCommand::TransferInstrument(args) => controls::record_transfer(global, &cluster, args).await,
+        ClusterCommand::FinishRestore(_) => unreachable!("it chooses its own node"),
         ClusterCommand::Seal => seal(global, &cluster).await,
         ClusterCommand::Unseal => unseal(global, &cluster).await,
         ClusterCommand::Backup => backup::create(global, &cluster).await,
@@ -364,6 +383,7 @@ pub(crate) async fn run(global: &Global, command: ClusterCommand) -> Result<(), 
         ClusterCommand::SetReplicas(args) => replicas::set(global, &cluster, &args).await,
         ClusterCommand::MoveReplica(args) => replicas::start_move(global, &cluster, &args).await,
         ClusterCommand::SplitGroups { groups } => replicas::split(global, &cluster, groups).await,
+        ClusterCommand::RecoverGroup(args) => recover::run(global, &cluster, args).await,
         ClusterCommand::TransferLeader { group, to } => transfer(global, &cluster, group, to).await,
     }
 }

@@ -25,6 +25,8 @@ pub(crate) enum SetupCommand {
         #[arg(value_name = "ADDRESS[:PORT]=SITE", value_parser = Location::parse)]
         location: Location,
     },
+    /// Create the files of the nodes onto which a backup is restored. They get new ids and keys
+    Restore(RestoreArgs),
     /// Stop renewing a lost or removed node's certificate, and omit the node from new files
     Forget {
         /// Directory that `eunoe setup cluster` created
@@ -101,6 +103,25 @@ pub(crate) struct ClusterArgs {
     /// A node's data directory on its machine; {id} stands for the node's id
     #[arg(long, value_name = "PATH", default_value = "/var/lib/eunoe", value_parser = absolute)]
     pub(super) data_dir: String,
+}
+
+/// `eunoe setup restore`
+#[derive(Args)]
+pub(crate) struct RestoreArgs {
+    /// Directory that `eunoe setup cluster` created
+    pub(super) dir: PathBuf,
+    /// IP address and site of each of 1 to 64 new nodes. The first one restores the backup
+    #[arg(required = true, num_args = 1..=64, value_name = "ADDRESS[:PORT]=SITE", value_parser = Location::parse)]
+    pub(super) locations: Vec<Location>,
+    /// An old node's eunoed.toml. The new nodes get its [backup] and its other settings
+    #[arg(long, value_name = "FILE")]
+    pub(super) like: PathBuf,
+    /// Where a node's files will be on its machine; {id} stands for the node's id [default: as for the old nodes]
+    #[arg(long, value_name = "PATH", value_parser = absolute)]
+    pub(super) config_dir: Option<String>,
+    /// A node's data directory on its machine, which must be empty [default: as for the old nodes]
+    #[arg(long, value_name = "PATH", value_parser = absolute)]
+    pub(super) data_dir: Option<String>,
 }
 
 /// `eunoe setup client`

@@ -105,7 +105,7 @@ pub(super) fn create(
     Ok(())
 }
 
-fn context(inventory: &Inventory, role: Role) -> ContextFile {
+pub(super) fn context(inventory: &Inventory, role: Role) -> ContextFile {
     let nodes = inventory.nodes.iter().map(|node| NodeEndpoint {
         id: node.id,
         endpoint: node.client.clone(),

@@ -15,7 +15,7 @@ use super::replacement;
 const FILE: &str = "setup.toml";
 
 /// The contents of `setup.toml`.
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Inventory {
     pub(super) realm: String,
@@ -32,16 +32,16 @@ pub(super) struct Inventory {
 
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Node {
-    pub(super) id: u64,
+pub(crate) struct Node {
+    pub(crate) id: u64,
     pub(super) site: String,
-    pub(super) client: String,
-    pub(super) peer: String,
+    pub(crate) client: String,
+    pub(crate) peer: String,
     pub(super) admin: String,
     pub(super) spki_sha256: String,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Client {
     pub(super) role: String,

@@ -11,6 +11,7 @@ mod location;
 mod nodes;
 mod renewal;
 mod replacement;
+pub(crate) mod restore;
 
 pub(crate) use args::SetupCommand;
 
@@ -23,6 +24,7 @@ pub(crate) fn run(global: &Global, command: SetupCommand) -> Result<(), Failure>
         SetupCommand::Cluster(arguments) => cluster::run(global.output, arguments),
         SetupCommand::Client(arguments) => clients::run(global, &arguments),
         SetupCommand::Node { dir, location } => nodes::add(global.output, &dir, &location),
+        SetupCommand::Restore(arguments) => restore::run(global.output, arguments),
         SetupCommand::Forget { dir, id, client } => match id {
             Some(id) => nodes::forget(global.output, &dir, id),
             None => clients::forget(global.output, &dir, &client.unwrap_or_default()),

@@ -100,17 +100,22 @@ pub(super) fn reserve_id(inventory: &mut Inventory, location: &Location) -> Resu
 /// Writes a new key and its certificate to the node's directory.
 pub(super) fn certify(signer: &Signer, own: &Path, id: u64, location: &Location) -> Result<Node, Failure> {
     let key = create_key(&own.join(KEY))?;
+    let node = at(id, location, pin(&key));
+    files::write(&own.join(CERT), &sign(signer, &node, &key)?, Access::Public)?;
+    Ok(node)
+}
+
+/// Describes a node at a location.
+pub(super) fn at(id: u64, location: &Location, spki_sha256: String) -> Node {
     let [client, peer, admin] = location.addresses.clone();
-    let node = Node {
+    Node {
         id,
         site: location.site.clone(),
         client,
         peer,
         admin,
-        spki_sha256: pin(&key),
-    };
-    files::write(&own.join(CERT), &sign(signer, &node, &key)?, Access::Public)?;
-    Ok(node)
+        spki_sha256,
+    }
 }
 
 pub(super) fn sign(signer: &Signer, node: &Node, key: &impl PublicKeyData) -> Result<String, Failure> {
@@ -193,7 +198,7 @@ pub(super) fn line(dir: &Path, node: &Node) -> String {
 }
 
 /// Quotes text if a shell would otherwise split or expand it.
-fn shell_word(text: &str) -> String {
+pub(super) fn shell_word(text: &str) -> String {
     if text
         .chars()
         .all(|c| c.is_ascii_alphanumeric() || "/.:-_".contains(c))

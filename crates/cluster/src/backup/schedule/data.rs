@@ -129,6 +129,7 @@ impl Backups {
             group: group.0,
             name: Header::name_of(attempt.created, own),
             upload: upload.to_string(),
+            without_quorum: false,
             stored: base
                 .stored_by(node)
                 .iter()
@@ -184,6 +185,6 @@ impl Backups {
                 .upload_files(target, pinned.files(), &stored, &count_uploaded)
                 .await
         };
-        self.answer_with(replica, upload).await
+        self.answer_with(self.snapshot(replica).await, upload).await
     }
 }

@@ -143,6 +143,7 @@ impl Backups {
             parts,
             splits,
             shared: Some(shared),
+            stale: Vec::new(),
         };
         self.confirm_term(upload).await?;
         self.sent.lock().await.insert(header.kind, upload);
@@ -222,7 +223,7 @@ impl Backups {
             return Ok(());
         };
         let mut removals = Vec::from_iter(sent.and_then(|sent| keys.removal(sent, &kept_keys, now)));
-        if with_data && self.check_loaded().is_ok() {
+        if with_data && !self.is_loading() {
             let (data, sent) = self.contents(BackupSetKind::Data, own).await?;
             let kept = retention::kept_data(&data.headers(), &kept_keys, &genesis, now);
             removals.extend(sent.and_then(|sent| data.removal(sent, &kept, now)));

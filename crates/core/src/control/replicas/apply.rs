@@ -5,6 +5,7 @@ use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{Fault, GroupId, NodeId};
 
 use super::command::{ReplicaCommand, ReplicaReport};
+use super::recovery;
 use super::table::{
     GroupPhase, GroupReplicas, NodeSet, ReplicaSettings, ReplicaTable, ReplicaTarget, RestoreSource,
     replica_table,
@@ -61,12 +62,36 @@ pub(crate) fn apply(txn: &mut Txn<'_>, command: &ReplicaCommand) -> Result<Answe
                 .ok_or(Rejection::BadReplicas)
         }
         (_, None) => Err(Rejection::ReplicasChanged),
+        (
+            &ReplicaCommand::Recover {
+                group,
+                version,
+                source,
+            },
+            Some(table),
+        ) => recovery::start(
+            txn,
+            (genesis, table.clone()),
+            (group, version, source),
+            &nodes.storing,
+        )?,
+        (ReplicaCommand::Unpurged(report, ids), Some(table)) => {
+            return recovery::reset_purged(txn, table, *report, ids);
+        }
         (_, Some(table)) => change(&nodes, table.clone(), command),
     };
-    let after = match after {
-        Ok(after) => after,
-        Err(rejection) => return Ok(Err(rejection)),
-    };
+    match after {
+        Ok(after) => commit(txn, (command, &nodes), before.as_ref(), after),
+        Err(rejection) => Ok(Err(rejection)),
+    }
+}
+
+fn commit(
+    txn: &mut Txn<'_>,
+    (command, nodes): (&ReplicaCommand, &Nodes),
+    before: Option<&ReplicaTable>,
+    after: ReplicaTable,
+) -> Result<Answer, Fault> {
     if matches!(command, ReplicaCommand::Drain(_, true))
         && Capability::CheckedDrains.is_enabled(txn)?
         && nodes.storing.difference(&after.drained).count() < after.settings.replicas.into()
@@ -77,7 +102,7 @@ pub(crate) fn apply(txn: &mut Txn<'_>, command: &ReplicaCommand) -> Result<Answe
     let files = |table: &ReplicaTable| {
         Vec::from_iter(table.groups.iter().map(|it| (it.holders(), it.deleting.clone())))
     };
-    if before.as_ref().map(files) != Some(files(&after)) && !sabotage::is(Sabotage::MoveWithoutRound) {
+    if before.map(files) != Some(files(&after)) && !sabotage::is(Sabotage::MoveWithoutRound) {
         purge::start_round(txn)?;
     }
     store(txn, after);
@@ -158,7 +183,10 @@ fn change(
     command: &ReplicaCommand,
 ) -> Result<ReplicaTable, Rejection> {
     match command {
-        ReplicaCommand::Create { .. } | ReplicaCommand::Restore { .. } => {
+        ReplicaCommand::Create { .. }
+        | ReplicaCommand::Restore { .. }
+        | ReplicaCommand::Recover { .. }
+        | ReplicaCommand::Unpurged(..) => {
             return Err(Rejection::ReplicasChanged);
         }
         ReplicaCommand::Configure(settings) => {
@@ -243,6 +271,8 @@ fn place(nodes: &Nodes, group: &mut GroupReplicas, target: &ReplicaTarget) -> Re
         GroupPhase::Running | GroupPhase::Trimming => true,
         // The child starts with the parent's members.
         GroupPhase::Splitting => false,
+        // No other node has the replica to recover from.
+        GroupPhase::Unloaded if group.is_recovering() && group.recovery.source.backup.is_none() => false,
         // A node that has loaded the group would run it alone, so it cannot join under another.
         GroupPhase::Unloaded => (&group.replicas & &target.nodes)
             .iter()

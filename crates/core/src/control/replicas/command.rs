@@ -1,8 +1,9 @@
 //! Commands that change the replica table.
 
-use eunoe_types::limits::DATA_GROUPS_MAX;
-use eunoe_types::{DecodeError, Decoder, Encoder, GroupId, NodeId};
+use eunoe_types::limits::{DATA_GROUPS_MAX, EPOCH_ERASURES_MAX};
+use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, GroupId, NodeId};
 
+use super::recovery::RecoverySource;
 use super::table::{NodeSet, ReplicaSettings, ReplicaTarget, RestoreSource, decode_sets, encode_sets};
 
 /// A node's report about one version of a group's nodes.
@@ -65,6 +66,17 @@ pub enum ReplicaCommand {
         /// The backup set from which the groups are loaded later.
         source: Option<RestoreSource>,
     },
+    /// Starts a group again without its quorum.
+    Recover {
+        /// The group.
+        group: GroupId,
+        /// The version that this replaces.
+        version: u64,
+        /// What it starts from.
+        source: RecoverySource,
+    },
+    /// A node reports that the backup from which it recovers a group may have ciphertext of these erasures.
+    Unpurged(ReplicaReport, Vec<ErasureId>),
 }
 
 impl ReplicaReport {
@@ -119,6 +131,18 @@ impl ReplicaCommand {
                 }
                 RestoreSource::encode(source.as_ref(), e);
             }
+            Self::Recover {
+                group,
+                version,
+                source,
+            } => source.encode(e.u8(11).varint(group.0.into()).varint(*version)),
+            Self::Unpurged(report, erasures) => {
+                report.encode(e.u8(12));
+                e.varint(erasures.len() as u64);
+                for id in erasures {
+                    e.fixed(id.as_bytes());
+                }
+            }
         }
     }
 
@@ -149,6 +173,15 @@ impl ReplicaCommand {
                 parents: d.list(DATA_GROUPS_MAX as usize, |d| d.varint_u32().map(GroupId))?,
                 source: RestoreSource::decode(d)?,
             },
+            11 => Self::Recover {
+                group: GroupId(d.varint_u32()?),
+                version: d.varint()?,
+                source: RecoverySource::decode(d)?,
+            },
+            12 => Self::Unpurged(
+                ReplicaReport::decode(d)?,
+                d.list(EPOCH_ERASURES_MAX, |d| d.array().map(ErasureId))?,
+            ),
             unknown => return Err(DecodeError::UnknownTag(unknown)),
         })
     }

@@ -2,4 +2,5 @@
 
 pub(super) mod apply;
 pub(super) mod command;
+pub(super) mod recovery;
 pub(super) mod table;

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use eunoe_types::limits::DATA_GROUPS_MAX;
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, GroupId, NodeId};
 
+use super::recovery::{Recovery, RecoverySource};
 use crate::control::row::NODES_MAX;
 use crate::state_view::decoded;
 use crate::{FORMAT, ShardMap, StateView, known_format, table};
@@ -44,7 +45,7 @@ pub enum GroupPhase {
     Splitting,
     /// Its files still have the rows of the other half of a split.
     Trimming,
-    /// Its state is only in the backup that is being restored. Its one replica, if it has one, loads it.
+    /// It is being restored or recovered, and does not run. Its one replica, if it has one, loads it.
     Unloaded,
 }
 
@@ -78,6 +79,8 @@ pub struct GroupReplicas {
     pub parent: Option<GroupId>,
     /// What it waits for.
     pub phase: GroupPhase,
+    /// Its last recovery.
+    pub recovery: Recovery,
 }
 
 /// Where all data groups are. Without it, every node but the recovery holders stores every group.
@@ -93,7 +96,7 @@ pub struct ReplicaTable {
     pub sets: Vec<NodeSet>,
     /// The groups in the order of their ids, from 1.
     pub groups: Vec<GroupReplicas>,
-    /// Present while a group is [`GroupPhase::Unloaded`].
+    /// Present while a restored group is [`GroupPhase::Unloaded`].
     pub source: Option<RestoreSource>,
 }
 
@@ -136,6 +139,16 @@ impl GroupReplicas {
     /// Whether a move, the deletion of the copies that it left, a split or its loading has yet to end.
     pub fn is_changing(&self) -> bool {
         self.is_moving() || !self.deleting.is_empty() || self.phase != GroupPhase::Running
+    }
+
+    /// Whether a recovery has yet to load it.
+    pub fn is_recovering(&self) -> bool {
+        self.phase == GroupPhase::Unloaded && self.recovery.number > 0
+    }
+
+    /// Whether a recovery may start. It replaces one that has not loaded the group.
+    pub fn is_recoverable(&self) -> bool {
+        matches!(self.phase, GroupPhase::Running | GroupPhase::Trimming) || self.is_recovering()
     }
 
     /// Starts a move, or redirects the one in progress. The leader of an unloaded group is the node that loads it.
@@ -278,9 +291,20 @@ impl ReplicaTable {
         vec![table::REPLICAS]
     }
 
-    /// Without splits and restores, the row ends after the groups.
+    /// The number of the last recovery of any group, or 0.
+    pub fn last_recovery(&self) -> u32 {
+        self.groups
+            .iter()
+            .map(|it| it.recovery.number)
+            .max()
+            .unwrap_or_default()
+    }
+
+    /// Without splits, restores and recoveries, the row ends after the groups.
     fn has_phases(&self) -> bool {
-        self.source.is_some() || self.groups.iter().any(|group| group.parent.is_some())
+        self.source.is_some()
+            || self.last_recovery() > 0
+            || self.groups.iter().any(|group| group.parent.is_some())
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
@@ -296,6 +320,11 @@ impl ReplicaTable {
                     .u8(group.phase as u8);
             }
             RestoreSource::encode(self.source.as_ref(), &mut e);
+        }
+        if self.last_recovery() > 0 {
+            for Recovery { number, source } in self.groups.iter().map(|group| group.recovery) {
+                source.encode(e.varint(number.into()));
+            }
         }
         e.finish()
     }
@@ -319,6 +348,17 @@ impl ReplicaTable {
                     .ok_or(DecodeError::Range)?;
             }
             table.source = RestoreSource::decode(&mut d)?;
+            if !d.is_empty() {
+                for group in &mut table.groups {
+                    group.recovery = Recovery {
+                        number: d.varint_u32()?,
+                        source: RecoverySource::decode(&mut d)?,
+                    };
+                }
+                (table.last_recovery() > 0)
+                    .then_some(())
+                    .ok_or(DecodeError::Range)?;
+            }
             table.has_phases().then_some(()).ok_or(DecodeError::Range)?;
         }
         d.finish()?;

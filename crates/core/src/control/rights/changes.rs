@@ -56,3 +56,13 @@ pub(super) fn note(txn: &mut Txn<'_>, owner: &Kid) -> Result<(), Fault> {
     }
     Ok(())
 }
+
+/// Makes every node assume that all rules have changed, by a gap in the list.
+pub(in crate::control) fn note_all(txn: &mut Txn<'_>) -> Result<(), Fault> {
+    let last = last_rule_change(txn)?;
+    for number in last.saturating_sub(CHANGES_KEPT) + 1..=last {
+        txn.delete(key(number));
+    }
+    txn.put(key(0), (last + 1).to_be_bytes().to_vec());
+    note(txn, &Kid([0; 16]))
+}

@@ -14,7 +14,7 @@ const TENANTS_MAX: usize = 100_000;
 /// A tenant that has made a binding write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RightsRow {
-    /// The incarnation for which its records are known to be complete.
+    /// The incarnation, with its recoveries, for which its records are known to be complete.
     pub confirmed: Incarnation,
     /// The time of its last binding write in that incarnation.
     pub last_change: TimeMs,
@@ -81,5 +81,5 @@ pub fn has_unsaved_rights(view: &dyn StateView) -> Result<bool, Fault> {
 
 pub(super) fn incarnation(view: &dyn StateView) -> Result<Incarnation, Fault> {
     let genesis = genesis(view)?.ok_or_else(|| Fault::broken("a tenant exists before genesis"))?;
-    Ok(genesis.incarnation)
+    Ok(genesis.incarnation.after_recovery(genesis.recoveries))
 }

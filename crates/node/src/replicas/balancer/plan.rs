@@ -122,11 +122,16 @@ fn count(nodes: impl Iterator<Item = NodeId>) -> BTreeMap<NodeId, usize> {
 }
 
 impl Planner<'_> {
-    /// Returns the nodes for a restored group that no node is loading.
+    /// Returns the nodes for a group that no node is loading from a backup.
     fn next_load(&self) -> Option<(GroupId, ReplicaTarget)> {
-        self.table.source.as_ref().filter(|source| source.is_started)?;
+        let is_restoring = self.table.source.as_ref().is_some_and(|source| source.is_started);
         self.table.by_id().find_map(|(id, group)| {
+            let has_backup = match group.is_recovering() {
+                true => group.recovery.source.backup.is_some(),
+                false => is_restoring,
+            };
             if group.phase != GroupPhase::Unloaded
+                || !has_backup
                 || group.replicas.iter().any(|node| self.nodes.stays(*node))
             {
                 return None;

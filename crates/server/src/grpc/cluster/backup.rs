@@ -43,11 +43,11 @@ impl Cluster {
         let (written, faults) = (Arc::new(AtomicU64::new(0)), self.context.faults.clone());
         let (service, counter) = (self.clone(), Arc::clone(&written));
         let work = async move {
-            let (sets, warning) = configured.create(&counter).await?;
+            let (sets, warnings) = configured.create(&counter).await?;
             Ok(proto::CreateBackupResponse {
                 bytes_written: sets.iter().map(|set| set.written.bytes).sum(),
                 sets: sets.iter().map(backups::created_set).collect(),
-                warnings: Vec::from_iter(warning.map(str::to_owned)),
+                warnings,
                 survival: Some(service.survival().await?),
             })
         };

@@ -25,7 +25,16 @@ pub(super) fn groups(status: &Status) -> Vec<Finding> {
     }
     let mut without_spare = Vec::new();
     for group in &status.groups {
-        if group.phase() == eunoe_proto::cluster::GroupPhase::Unloaded {
+        if group.recovering {
+            check.fail(
+                format!("Group {} is being recovered, and is not loaded yet.", group.id),
+                &format!(
+                    "`eunoe cluster recover-group {}` names the node that loads it. See its log.",
+                    group.id
+                ),
+            );
+            continue;
+        } else if group.phase() == eunoe_proto::cluster::GroupPhase::Unloaded {
             check.fail(
                 format!("Group {} is not loaded from the restored backup yet.", group.id),
                 "Add the nodes, and run `eunoe cluster set-replicas`. If you have, see the log of the group's node.",
@@ -40,11 +49,17 @@ pub(super) fn groups(status: &Status) -> Vec<Finding> {
                 group.id,
                 group.voters.len()
             );
-            check.fail(
-                message,
-                "Bring back or readmit a majority of the voters. Only if they are lost, restore from a backup. \
-                 Do not stop a node for that while the check `key-shares` fails.",
+            let last_resort = match status.replication.is_some() && group.id != GroupId::CONTROL.0 {
+                true => format!("run `eunoe cluster recover-group {}`.", group.id),
+                false => {
+                    "restore from a backup. Do not stop a node for that while the check `key-shares` fails."
+                        .to_owned()
+                }
+            };
+            let fix = format!(
+                "Bring back or readmit a majority of the voters. Only if they are lost, {last_resort}"
             );
+            check.fail(message, &fix);
         } else if tolerance.losses_left == Some(0) {
             without_spare.push(group.id);
         }

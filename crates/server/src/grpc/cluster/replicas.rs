@@ -127,7 +127,7 @@ pub(super) fn check(status: &GetStatusResponse) -> Vec<Finding> {
     let (unloaded, loaded): (Vec<_>, Vec<_>) = status
         .groups
         .iter()
-        .filter(|group| group.id != 0)
+        .filter(|group| group.id != 0 && !group.recovering)
         .partition(is_unloaded);
     if !unloaded.is_empty() {
         check.warn(

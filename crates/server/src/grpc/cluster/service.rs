@@ -51,6 +51,8 @@ service! {
         set_replicas(SetReplicasRequest) -> SetReplicasResponse = configure_replicas(body);
         move_replica(MoveReplicaRequest) -> MoveReplicaResponse = start_move(body);
         split_groups(SplitGroupsRequest) -> SplitGroupsResponse = start_split(body);
+        describe_node(DescribeNodeRequest) -> DescribeNodeResponse = description();
+        recover_group(RecoverGroupRequest) -> RecoverGroupResponse = recover(body);
         drain_replicas(DrainReplicasRequest) -> DrainReplicasResponse = empty_node(body);
         decommission_node(DecommissionNodeRequest) -> DecommissionNodeResponse = decommission(body);
         suspend_node(SuspendNodeRequest) -> SuspendNodeResponse = suspend(body);

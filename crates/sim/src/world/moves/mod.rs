@@ -3,6 +3,7 @@
 
 mod checks;
 pub mod losses;
+pub mod recoveries;
 pub mod scenarios;
 
 use std::sync::Arc;

@@ -16,6 +16,7 @@ use eunoe_sim::world::faults::rollback::{Rollback, roll_back};
 use eunoe_sim::world::faults::scenarios::half_removed;
 use eunoe_sim::world::faults::unfenced_tail::unfenced_tail;
 use eunoe_sim::world::moves::losses::{Approval, ok_to_stop, stop_and_lose};
+use eunoe_sim::world::moves::recoveries::lose_and_recover;
 use eunoe_sim::world::moves::scenarios::{Trap, run_trap};
 use eunoe_sim::world::{InjectedBug, Options, run};
 
@@ -248,6 +249,20 @@ fn approved_stops_and_losses_between_repairs_lose_nothing() {
     for seed in [1, 2, 99] {
         assert_eq!(stop_and_lose(seed, ok_to_stop), Ok(()), "seed {seed}");
     }
+}
+
+#[test]
+fn a_recovery_loses_only_what_the_former_group_acknowledged_before() {
+    let (mut lost_messages, mut ran_twice) = (0, false);
+    // It ends once the runs have reached both situations.
+    for seed in 1..=30 {
+        let run = lose_and_recover(seed).unwrap_or_else(|violation| panic!("seed {seed}: {violation}"));
+        (lost_messages, ran_twice) = (lost_messages + run.lost_messages, ran_twice || run.ran_twice);
+        if lost_messages > 0 && ran_twice {
+            return;
+        }
+    }
+    panic!("{lost_messages} messages were lost, and the former group ran on: {ran_twice}");
 }
 
 #[test]

@@ -3,11 +3,12 @@
 use eunoe_client::types::Timestamp;
 use eunoe_proto::cluster::{
     AddNodeRequest, ChangeNodeKeyRequest, CheckStopRequest, ConfirmTimeRequest, CreateBackupRequest,
-    DisableBackupsRequest, DocumentKind, DrainNodeRequest, DrainReplicasRequest, DrillRestoreRequest,
-    GetStatusRequest, LimitDistanceRequest, ListBackupsRequest, ListNodesRequest, ListRevocationsRequest,
-    ListShardsRequest, MoveReplicaRequest, PromoteNodeRequest, PruneBackupsRequest, RecordDocumentRequest,
-    RecordSiteRequest, RemoveNodeRequest, RevokeKeyRequest, RevokeTokensRequest, RotateRootRequest,
-    SetNodeAddressRequest, SetReplicasRequest, SplitGroupsRequest, TransferLeaderRequest,
+    DescribeNodeRequest, DisableBackupsRequest, DocumentKind, DrainNodeRequest, DrainReplicasRequest,
+    DrillRestoreRequest, GetStatusRequest, LimitDistanceRequest, ListBackupsRequest, ListNodesRequest,
+    ListRevocationsRequest, ListShardsRequest, MoveReplicaRequest, PromoteNodeRequest, PruneBackupsRequest,
+    RecordDocumentRequest, RecordSiteRequest, RecoverGroupRequest, RemoveNodeRequest, RevokeKeyRequest,
+    RevokeTokensRequest, RotateRootRequest, SetNodeAddressRequest, SetReplicasRequest, SplitGroupsRequest,
+    TransferLeaderRequest,
 };
 use tonic::Code;
 
@@ -28,6 +29,8 @@ const REVOCATIONS: &str = "/eunoe.cluster.v1.ClusterService/ListRevocations";
 const DRAIN: &str = "/eunoe.cluster.v1.ClusterService/DrainNode";
 const SET_REPLICAS: &str = "/eunoe.cluster.v1.ClusterService/SetReplicas";
 const SPLIT_GROUPS: &str = "/eunoe.cluster.v1.ClusterService/SplitGroups";
+const RECOVER_GROUP: &str = "/eunoe.cluster.v1.ClusterService/RecoverGroup";
+const DESCRIBE_NODE: &str = "/eunoe.cluster.v1.ClusterService/DescribeNode";
 const MOVE_REPLICA: &str = "/eunoe.cluster.v1.ClusterService/MoveReplica";
 const DRAIN_REPLICAS: &str = "/eunoe.cluster.v1.ClusterService/DrainReplicas";
 const CHECK_STOP: &str = "/eunoe.cluster.v1.ClusterService/CheckStop";
@@ -109,6 +112,12 @@ fn replicas(rows: &mut Rows) {
         &SplitGroupsRequest { groups: 65 },
         "groups",
     );
+    let two_sources = RecoverGroupRequest {
+        from_replica: true,
+        backup_set: "a set".into(),
+        ..Default::default()
+    };
+    rows.invalid("two sources", RECOVER_GROUP, &two_sources, "backup_set");
     let unknown = DrainReplicasRequest {
         node_id: NO_NODE,
         cancel: false,
@@ -365,6 +374,8 @@ pub(super) fn unauthorised(world: &World) -> Vec<Row> {
     rows.refused("subject", DRAIN, &DrainNodeRequest { node_id }, refused);
     rows.refused("subject", SET_REPLICAS, &SetReplicasRequest::default(), refused);
     rows.refused("subject", MOVE_REPLICA, &MoveReplicaRequest::default(), refused);
+    rows.refused("subject", RECOVER_GROUP, &RecoverGroupRequest::default(), refused);
+    rows.refused("subject", DESCRIBE_NODE, &DescribeNodeRequest {}, refused);
     rows.refused("subject", SPLIT_GROUPS, &SplitGroupsRequest::default(), refused);
     rows.refused(
         "subject",

@@ -129,6 +129,18 @@ pub(crate) fn reset_purged(txn: &mut Txn<'_>, erasures: &[ErasureId]) -> Result<
     Ok(Ok(Reply::Done))
 }
 
+/// Discards the `settled` counts of complete purges too, because a group is loaded from a backup.
+pub(crate) fn reset_settled(txn: &mut Txn<'_>) -> Result<(), Fault> {
+    for node in admitted(txn)? {
+        let row = PurgeStatusRow {
+            settled: 0,
+            ..files(txn, node)?
+        };
+        txn.put(PurgeStatusRow::key(node), row.encode());
+    }
+    Ok(())
+}
+
 /// Resets the purged count for a new incarnation, whose files are not purged yet regardless of what the
 /// transparency log records for the previous one.
 pub(crate) fn reset_summary(txn: &mut Txn<'_>) -> Result<(), Fault> {

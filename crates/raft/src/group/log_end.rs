@@ -1,0 +1,36 @@
+//! How far a replica's log goes.
+
+use super::GroupHandle;
+use crate::types::LogId;
+
+/// The last entry of a log or a state. A greater one has every committed entry of a lesser one, as in an election.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LogEnd {
+    /// Its term.
+    pub term: u64,
+    /// The node that led in that term.
+    pub leader: u64,
+    /// Its index.
+    pub index: u64,
+}
+
+impl LogEnd {
+    pub(crate) fn of(id: &LogId) -> Self {
+        Self {
+            term: id.leader_id.term,
+            leader: id.leader_id.node_id,
+            index: id.index,
+        }
+    }
+}
+
+impl GroupHandle {
+    /// Returns the end of this replica's log. `None` if it is empty or has stopped.
+    pub async fn log_end(&self) -> Option<LogEnd> {
+        let last = self
+            .inner
+            .raft
+            .with_raft_state(|state| state.log_ids.last().map(LogEnd::of));
+        last.await.ok()?
+    }
+}

@@ -1,0 +1,208 @@
+//! `eunoe cluster recover-group`, on five nodes of which two are lost.
+
+use eunoe_client::{Client, TailStart, input};
+use eunoe_tests::cluster::{Cluster, Setup};
+use eunoe_tests::wait::until_true;
+use serde_json::json;
+
+use super::incarnations::until_purged;
+use super::{World, position, to_directory};
+use crate::erasure::{
+    MESSAGES, PURPOSE, append_text, assert_erased, assert_intact, create_chat, erase, read_conversation,
+    subject,
+};
+use crate::replicas::{move_replica, operate, set_replicas, until_settled};
+
+/// Returns a cluster whose first group is on nodes 1 to 3, and whose second is on nodes 3 to 5.
+async fn five_nodes() -> World {
+    let temp_dir = tempfile::tempdir().unwrap();
+    let setup = Setup {
+        nodes: 5,
+        arguments: &[
+            "--epoch-period",
+            "86400",
+            "--lease",
+            "5",
+            "--data-groups",
+            "2",
+            "--purge-deadline",
+            "8",
+        ],
+        tables: to_directory(&temp_dir.path().join("sets")),
+        ..Setup::default()
+    };
+    let cluster = Cluster::start_with(setup).await;
+    set_replicas(&cluster, "3 --manual").await;
+    let groups = until_settled(&cluster, |groups| groups.iter().all(|it| it.replicas.len() == 3)).await;
+    for (group, wanted) in groups.iter().zip([[1, 2, 3], [3, 4, 5]]) {
+        let leaving = group.replicas.iter().filter(|node| !wanted.contains(node));
+        for (from, to) in leaving.zip(wanted.iter().filter(|node| !group.replicas.contains(node))) {
+            move_replica(&cluster, group.id, *from, *to).await;
+        }
+    }
+    World { cluster, temp_dir }
+}
+
+/// Creates a conversation in a group, and returns its id and its person.
+async fn chat_in(client: &Client, group: u32, name: &str) -> (String, String) {
+    for number in 0.. {
+        let name = format!("{name}-{number}");
+        let id = create_chat(client, &name).await;
+        if (id.as_str() >= "8") == (group == 2) {
+            return (id, name);
+        }
+    }
+    unreachable!()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_that_is_further_than_the_last_replica_is_used_and_purged_again() {
+    let mut world = five_nodes().await;
+    let client = world.client().await;
+    let (healthy, (chat, anna), (gone, bert)) = (
+        chat_in(&client, 1, "carl").await,
+        chat_in(&client, 2, "anna").await,
+        chat_in(&client, 2, "bert").await,
+    );
+    assert_eq!(
+        operate(&world.cluster, "recover-group 2 --accept-data-loss").await["stage"],
+        "HAS_QUORUM"
+    );
+    world.cluster.kill(3).await;
+    append_text(&client, &chat, &anna, "in the backup").await.unwrap();
+    let set = world.operate(&["backup"]).await["sets"][0]["name"].clone();
+    // Its author gets a number that the recovered group does not know.
+    append_text(&client, &chat, "dora", "lost").await.unwrap();
+    append_text(&client, &healthy.0, &healthy.1, "kept")
+        .await
+        .unwrap();
+    let positions = [
+        position(&client, &healthy.0).await,
+        position(&client, &chat).await,
+    ];
+    let erasure = erase(&client, subject(&bert, true)).await;
+    world.cluster.kill(4).await;
+    world.cluster.kill(5).await;
+    world.cluster.restart(&[3]).await;
+
+    let plan = operate(&world.cluster, "recover-group 2").await;
+    assert_eq!(
+        ["stage", "lost", "node", "from_backup", "backup_set"].map(|key| plan[key].clone()),
+        [json!("PLANNED"), json!([4, 5]), json!(3), json!(true), set]
+    );
+    for (lost, reason) in [("4", "NODE_SILENT"), ("3,4,5", "NODE_ANSWERS")] {
+        let refused = world
+            .operate_refused(&["recover-group", "2", "--accept-data-loss", "--lost", lost])
+            .await;
+        assert_eq!(refused["reason"], reason);
+    }
+    assert_eq!(
+        operate(&world.cluster, "recover-group 2 --lost 4,5 --accept-data-loss").await["stage"],
+        "RECOVERED"
+    );
+
+    append_text(&client, &chat, "emil", "first").await.unwrap();
+    append_text(&client, &chat, "dora", "second").await.unwrap();
+    let texts = read_conversation(&client, &chat).await.0;
+    assert_eq!(texts[MESSAGES as usize..], ["in the backup", "first", "second"]);
+    assert_eq!(
+        read_conversation(&client, &healthy.0).await.0.last().unwrap(),
+        "kept"
+    );
+    assert_erased(&client, &gone).await;
+    append_text(&client, &healthy.0, &healthy.1, "next")
+        .await
+        .unwrap();
+    let resume = async |id, position| {
+        let tail = client.tail(input::by_id(id), PURPOSE, TailStart::Position(position));
+        tail.await
+            .unwrap()
+            .next()
+            .await
+            .unwrap()
+            .map(drop)
+            .map_err(|error| error.reason.to_string())
+    };
+    let [kept, refused] = positions;
+    assert_eq!(resume(&healthy.0, kept).await, Ok(()));
+    assert_eq!(resume(&chat, refused).await, Err("OTHER_INCARNATION".to_owned()));
+
+    // The lost nodes return with a majority of the former group.
+    world.cluster.restart(&[4, 5]).await;
+    until_settled(&world.cluster, |groups| groups[1].replicas.len() == 3).await;
+    until_purged(&client, &erasure.id).await;
+    assert_eq!(read_conversation(&client, &chat).await.0, texts);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn a_chosen_backup_ends_open_tails_and_its_erasures_are_purged_again() {
+    let world = five_nodes().await;
+    let (cluster, client) = (&world.cluster, world.client().await);
+    let ((chat, _), (gone, bert)) = (
+        chat_in(&client, 2, "anna").await,
+        chat_in(&client, 2, "bert").await,
+    );
+    let set = world.operate(&["backup"]).await["sets"][0]["name"]
+        .as_str()
+        .unwrap()
+        .to_owned();
+    let erasure = erase(&client, subject(&bert, true)).await;
+    until_purged(&client, &erasure.id).await;
+    let mut tail = client
+        .tail(input::by_id(&chat), PURPOSE, TailStart::Now)
+        .await
+        .unwrap();
+    append_text(&client, &chat, "dora", "lost").await.unwrap();
+    tail.next().await.unwrap().unwrap();
+    cluster.kill(4).await;
+    cluster.kill(5).await;
+
+    // The last replica has all of the earlier set, but nothing shows that it has more.
+    let saved = world.operate(&["backups"]).await["survival"]["data_saved_ms"].clone();
+    assert_eq!(
+        world.operate(&["backup"]).await["survival"]["data_saved_ms"],
+        saved
+    );
+    assert_eq!(operate(cluster, "recover-group 2").await["from_backup"], false);
+    operate(
+        cluster,
+        &format!("recover-group 2 --lost 4,5 --accept-data-loss --from {set}"),
+    )
+    .await;
+    assert_intact(&client, &chat).await;
+    assert_erased(&client, &gone).await;
+    assert!(
+        client
+            .erasures()
+            .get(&erasure.id)
+            .await
+            .unwrap()
+            .purge_time
+            .is_none()
+    );
+    append_text(&client, &chat, "emil", "with a reused number")
+        .await
+        .unwrap();
+    assert_eq!(
+        tail.next().await.unwrap().err().unwrap().reason,
+        "OTHER_INCARNATION"
+    );
+
+    for node in [4, 5] {
+        let line = [
+            "cluster",
+            "remove",
+            &node.to_string(),
+            "--lost",
+            "--allow-no-fault-tolerance",
+            "--role",
+            "operator",
+        ];
+        until_true("a lost node is removed", async || {
+            cluster.eunoe(&line).output().await.unwrap().status.success()
+        })
+        .await;
+    }
+    until_purged(&client, &erasure.id).await;
+}
