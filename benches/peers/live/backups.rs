@@ -28,13 +28,15 @@ struct Samples {
 
 async fn sample(cluster: &Cluster, interval: Duration) -> Result<Samples, Failure> {
     let operator = eunoe_client::Client::connect(cluster.context_of("operator", "bench")).await?;
-    let total = async || {
-        cluster
-            .metrics(["eunoe_backup_uploaded_bytes_total"])
-            .await
-            .map_err(to_failure)
+    // Only a node that has uploaded has the counter.
+    let total = async || -> Result<f64, Failure> {
+        let series = cluster.series().await.map_err(to_failure)?;
+        Ok(series
+            .get("eunoe_backup_uploaded_bytes_total")
+            .copied()
+            .unwrap_or_default())
     };
-    let (mut samples, started, [mut before]) = (Samples::default(), Instant::now(), total().await?);
+    let (mut samples, started, mut before) = (Samples::default(), Instant::now(), total().await?);
     for number in 1..=INTERVALS {
         // Each sample is at another point of the interval.
         tokio::time::sleep(interval * (number - 1) / INTERVALS).await;
@@ -43,10 +45,8 @@ async fn sample(cluster: &Cluster, interval: Duration) -> Result<Samples, Failur
             .age_max
             .max(survival.data_age_seconds.ok_or("nothing is backed up")?);
         tokio::time::sleep_until((started + interval * number).into()).await;
-        let [now] = total().await?;
-        samples
-            .uploaded
-            .push((now - std::mem::replace(&mut before, now)) as f64);
+        let now = total().await?;
+        samples.uploaded.push(now - std::mem::replace(&mut before, now));
     }
     Ok(samples)
 }

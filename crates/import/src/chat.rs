@@ -52,6 +52,8 @@ pub(super) struct Chat {
     pub(super) lacks_roles: bool,
     /// Identifies the file and the record. The reader of the file sets it.
     pub(super) origin: [u8; 32],
+    /// The digest of its file. A file of one conversation may use the origin instead.
+    pub(super) file: Option<[u8; 32]>,
     pub(super) profile: Profile,
     pub(super) title: String,
     /// Empty for the purpose of the command.
@@ -155,6 +157,7 @@ impl Chat {
             has_derived_ref: false,
             lacks_roles: false,
             origin: [0; 32],
+            file: None,
             profile: Profile::Support,
             title: String::new(),
             purposes: Vec::new(),

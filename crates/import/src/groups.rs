@@ -82,7 +82,7 @@ pub(super) fn read(
                 Ok(chat) => {
                     let extent = index.extents.get_mut(&fingerprint(&chat.external_ref));
                     let extent = extent.ok_or_else(changed)?;
-                    let origin = origin::of(&digest, extent.first);
+                    let origin = (origin::of(&digest, extent.first), Some(digest));
                     let joined = held.add(chat, ordinal, extent);
                     joined.map(|joined| joined.and_then(|chat| completed(chat, format, &settings, origin)))
                 }
@@ -184,7 +184,12 @@ fn merge(chat: &mut Chat, mut later: Chat) {
 }
 
 /// Keeps the last copy of each message, and puts the turns in order.
-fn completed(mut chat: Chat, format: Format, settings: &Settings, origin: [u8; 32]) -> Result<Chat, Failure> {
+fn completed(
+    mut chat: Chat,
+    format: Format,
+    settings: &Settings,
+    origin: ([u8; 32], Option<[u8; 32]>),
+) -> Result<Chat, Failure> {
     let mut seen = HashSet::<String>::from_iter(std::mem::take(&mut chat.deleted_keys));
     if chat.is_deleted {
         chat.turns.clear();
@@ -200,7 +205,7 @@ fn completed(mut chat: Chat, format: Format, settings: &Settings, origin: [u8; 3
             .sort_by_key(|turn| (id(&turn.key), turn.key.ends_with("-answer")));
     }
     chat.turns.sort_by_key(|turn| turn.time);
-    chat.origin = origin;
+    (chat.origin, chat.file) = origin;
     let place = chat.place;
     settle_owner(&mut chat, settings)
         .and_then(|()| chat.complete())

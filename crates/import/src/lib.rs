@@ -93,7 +93,8 @@ pub async fn run(global: &Global, arguments: ImportArgs) -> Result<(), Failure> 
         .map_err(|error| Failure::io("start reading the file", &error))?;
     let (stored, preview) = match &client {
         Some(client) => {
-            let opener = Opener::new(client.clone(), global.purpose.clone(), Arc::clone(&tally), now);
+            let mut opener = Opener::new(client.clone(), global.purpose.clone(), Arc::clone(&tally), now);
+            opener.omits_erased = !arguments.erased.is_empty();
             let pipeline = Pipeline::new(client.clone(), opener, Arc::clone(&tally));
             (pipeline.run(lines).await, None)
         }

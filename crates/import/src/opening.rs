@@ -45,6 +45,8 @@ pub(super) struct Opener {
     /// Whether the cluster stores times and private notes. The first creation reveals it.
     stores_history: OnceLock<bool>,
     uploads: Semaphore,
+    /// Whether `--erased` was given.
+    pub(super) omits_erased: bool,
 }
 
 impl Opener {
@@ -58,6 +60,7 @@ impl Opener {
             retentions: OnceCell::new(),
             stores_history: OnceLock::new(),
             uploads: Semaphore::new(UPLOADS_MAX),
+            omits_erased: false,
         }
     }
 
@@ -159,7 +162,10 @@ impl Opener {
         if has_history && self.stores_history.get() == Some(&false) {
             return Err(unsupported());
         }
-        let request = create_request(chat, &self.purpose);
+        let request = CreateConversationRequest {
+            omits_erased: self.omits_erased,
+            ..create_request(chat, &self.purpose)
+        };
         let (created, origin_stored) = match self.creator.create(request).await? {
             Ok(reply) => reply,
             Err(error) if error.reason == "ORIGIN_ERASED" => return Ok(None),
@@ -312,6 +318,7 @@ fn create_request(chat: &Chat, purpose: &str) -> CreateConversationRequest {
         purposes,
         retention_class: chat.retention_class.clone(),
         origin: chat.origin.to_vec().into(),
+        origin_file: chat.file.unwrap_or(chat.origin).to_vec().into(),
         create_time: chat.created_at.map(timestamp),
         ..CreateConversationRequest::default()
     }

@@ -17,6 +17,7 @@ mod error;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 mod group;
+mod log_end;
 mod log_store;
 mod moment;
 mod network;
@@ -42,9 +43,10 @@ pub use codec::{applied_end, applied_position, applied_voters, recovered_applied
 pub use config::RaftConfig;
 pub use error::{MembershipError, ProposeError, ReadError, ServeError, StartError};
 pub use group::{
-    CompactionError, GroupFailure, GroupHandle, GroupStatus, Leadership, LogEnd, Members, Removal,
-    Replication, WeakGroupHandle,
+    CompactionError, GroupFailure, GroupHandle, GroupStatus, Leadership, Members, Removal, Replication,
+    WeakGroupHandle,
 };
+pub use log_end::LogEnd;
 pub use moment::Moment;
 pub use network::{APPLY_INTERVAL, READER_SPAN};
 pub use node::{Counts, NodeParts, PinnedSnapshot, RaftNode, StoredLog};

@@ -217,7 +217,7 @@ pub fn stored_toml(stored: &GetProcessingPolicyResponse) -> String {
     lines.push(format!("# Comparison of subject references: {rule}."));
     if let Some(since) = &stored.unconfirmed_since {
         lines.push(format!(
-            "# A restore is unconfirmed. Repeat the withdrawals, restrictions and holds since {since},"
+            "# A restore or the recovery of a group is unconfirmed. After a restore, repeat the withdrawals, restrictions and holds since {since},"
         ));
         lines.push("# then run `eunoe policy confirm-restore`.".to_owned());
     }

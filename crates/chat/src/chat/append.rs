@@ -13,7 +13,7 @@ use eunoe_core::data::{
 use eunoe_crypto::MessageAad;
 use eunoe_custody::{Conversation, Tenant};
 use eunoe_raft::MessageStage;
-use eunoe_types::{Bucket, ConversationId, Kid, MessageId, Seq, TenantId, TimeMs};
+use eunoe_types::{Bucket, ConversationId, Incarnation, Kid, MessageId, Seq, TenantId, TimeMs};
 use tokio::time::Instant;
 
 use super::conversations::reply_error;
@@ -24,7 +24,8 @@ use crate::gate::growth::Growth;
 use crate::gate::masking::Masking;
 use crate::gate::ownership::Writer;
 use crate::storage::cache::{CachedConversation, Numbers};
-use crate::storage::content::PartInput;
+use crate::storage::content::{PartContent, PartInput};
+use crate::storage::journal::Entry;
 use crate::storage::naming::Person;
 use crate::storage::rejection::rejection_error;
 
@@ -132,6 +133,7 @@ impl ChatService {
         }
         self.apply_rules(tenant, message)?;
         let id = request_id(&keys, message.request_id.as_deref())?;
+        self.empty_if_redacted(&cached, id, message)?;
         let (time, annotation) = (
             self.content_date(&cached, message.time)?,
             self.annotation(message).await?,
@@ -187,6 +189,28 @@ impl ChatService {
             attachments,
             annotation,
         })
+    }
+
+    /// Drops the content of a message that was redacted, because a restore or a recovery may have lost it since.
+    fn empty_if_redacted(
+        &self,
+        cached: &CachedConversation,
+        id: MessageId,
+        message: &mut MessageInput,
+    ) -> ApiResult<()> {
+        let may_be_lost = self.context.incarnation(cached.recovery)? != Incarnation(1);
+        if may_be_lost
+            && self
+                .journal(cached)
+                .first_like(Entry::Redaction(id, data::RedactionReason::Other))?
+                .is_some()
+        {
+            message.parts = vec![PartInput {
+                content: PartContent::Text(String::new()),
+                about: Vec::new(),
+            }];
+        }
+        Ok(())
     }
 
     /// Spells a message's references as they are stored, masks its text, and admits its size.

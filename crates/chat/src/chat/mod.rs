@@ -35,6 +35,7 @@ pub use crate::storage::naming::{ConversationName, Person};
 pub use conversations::{ConversationView, DeskView};
 pub use create::NewConversation;
 pub use eunoe_core::data::MessageRef;
+pub use origin::OriginFile;
 pub use own_writes::OwnWriter;
 pub use read::{MessagePage, PageRequest, PageStart};
 pub use revision::edit::{EditAck, EditInput};

@@ -3,11 +3,26 @@
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::record::{Collection, Expected, RecordName};
+use eunoe_core::{Capability, control};
 use eunoe_custody::Tenant;
+use eunoe_proto::erasure::ErasureReason;
 use eunoe_proto::record::ImportedLine;
 use eunoe_types::{ConversationId, Fault, Kid};
 
 use super::ChatService;
+use crate::storage::journal::{Entry, Journal};
+
+/// The most erasures of a tenant that are searched for one that an import could undo.
+const ERASURES_MAX: usize = 1_000;
+
+/// The file of an imported conversation.
+#[derive(Clone)]
+pub struct OriginFile {
+    /// Identifies it.
+    pub id: Vec<u8>,
+    /// Whether the importer leaves out erased people by itself.
+    pub omits_erased: bool,
+}
 
 impl ChatService {
     /// Returns whether the cluster stores the origins of conversations. It does not during an upgrade.
@@ -48,6 +63,42 @@ impl ChatService {
         Err(ApiError {
             field: Some("origin".into()),
             ..ApiError::precondition("ORIGIN_ERASED", message)
+        })
+    }
+
+    /// Records in the control group since when a file is known. Fails if data was lost after that, because the lost origins
+    /// and messages would have kept erased people out.
+    pub(super) async fn check_file(&self, tenant: &Tenant, file: &OriginFile) -> ApiResult<()> {
+        let (records, groups, kid) = (self.context.records(), &self.context.groups, tenant.key().kid());
+        if !records.supports(Capability::GroupRecovery).await? {
+            return Ok(());
+        }
+        let id = tenant.lookup().message_id(&[b"\xfffile", &file.id[..]].concat());
+        let entry = Entry::Import(id, self.context.incarnation(groups.last_recovery())?);
+        let journal = Journal {
+            records,
+            tenant: kid,
+            owner: kid,
+        };
+        let Some(first) = journal.first_like(entry)? else {
+            return records.write_control(kid, vec![journal.write_of(entry)?]).await;
+        };
+        if first == entry || file.omits_erased {
+            return Ok(());
+        }
+        let erasures = groups
+            .control()
+            .with_view(|view| control::erasures_of(view, &kid, None, ERASURES_MAX))??;
+        let is_expiry =
+            |(_, row): &(_, control::ErasureRow)| i32::from(row.reason) == ErasureReason::Retention as i32;
+        if erasures.len() < ERASURES_MAX && erasures.iter().all(is_expiry) {
+            return Ok(());
+        }
+        let message = "this file was imported before a restore or the recovery of a group, so it may bring erased people \
+                       back: list them with `--erased`";
+        Err(ApiError {
+            field: Some("origin_file".into()),
+            ..ApiError::precondition("ORIGINS_LOST", message)
         })
     }
 

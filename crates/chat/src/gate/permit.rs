@@ -83,7 +83,7 @@ impl From<Refusal> for ApiError {
         match refusal {
             Refusal::RestoreUnconfirmed => Self::precondition(
                 "RESTORE_UNCONFIRMED",
-                "the cluster was restored, and the tenant's DPO has not confirmed the restore",
+                "the cluster was restored or a group recovered, and the tenant's DPO has not confirmed that",
             ),
             Refusal::PolicyRequired => Self::precondition(
                 "POLICY_REQUIRED",

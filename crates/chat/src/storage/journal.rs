@@ -1,14 +1,14 @@
 //! Records in the control group what was removed or overwritten. A restore can bring back data of any age, but the
 //! control group only from the last export, so its confirmation can repeat those changes.
 //!
-//! An entry has no value, and ends with its conversation or person.
+//! An entry has no value, and ends with its conversation, person or tenant.
 
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::RedactionReason;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_core::{Capability, control};
 use eunoe_proto::record::Losses;
-use eunoe_types::{DecodeError, Decoder, Kid, MessageId};
+use eunoe_types::{DecodeError, Decoder, Fault, Incarnation, Kid, MessageId};
 
 use crate::records::{Opened, Records, unchanged};
 
@@ -28,6 +28,8 @@ pub enum Entry {
     Details,
     /// A person lost attributes. The record names them.
     Attributes,
+    /// A tenant first imported the file with this keyed hash in this incarnation.
+    Import(MessageId, Incarnation),
 }
 
 impl Entry {
@@ -39,6 +41,7 @@ impl Entry {
             Self::Rectification(message, number) => [&[3][..], &message.0, &number.to_be_bytes()].concat(),
             Self::Details => vec![4],
             Self::Attributes => vec![5],
+            Self::Import(file, since) => [&[6][..], &file.0, &since.0.to_be_bytes()].concat(),
         };
         RecordName::new(Collection::Journal, owner, id)
     }
@@ -52,6 +55,7 @@ impl Entry {
             3 => Self::Rectification(MessageId(d.array()?), u32::from_be_bytes(d.array()?)),
             4 => Self::Details,
             5 => Self::Attributes,
+            6 => Self::Import(MessageId(d.array()?), Incarnation(u32::from_be_bytes(d.array()?))),
             unknown => return Err(DecodeError::UnknownTag(unknown)),
         };
         d.finish()?;
@@ -83,6 +87,17 @@ impl Journal<'_> {
     pub(crate) fn write_of(self, entry: Entry) -> ApiResult<RecordWrite> {
         self.records
             .put(entry.name(self.owner), &[self.tenant], Expected::Any, &())
+    }
+
+    /// Returns the first entry of the same kind about the same message or file.
+    pub(crate) fn first_like(self, entry: Entry) -> ApiResult<Option<Entry>> {
+        let mut prefix = entry.name(self.owner);
+        prefix.id.truncate(1 + size_of::<MessageId>());
+        let first = self.records.rows(&prefix, None, 1)?.pop();
+        Ok(first
+            .map(|(name, _)| Entry::parse(&name))
+            .transpose()
+            .map_err(Fault::from)?)
     }
 
     /// Records a change of a message that has taken effect.
@@ -157,6 +172,10 @@ mod tests {
             (Entry::Rectification(message, 258), format!("03{body}00000102")),
             (Entry::Details, "04".into()),
             (Entry::Attributes, "05".into()),
+            (
+                Entry::Import(message, Incarnation(258)),
+                format!("06{body}00000102"),
+            ),
         ] {
             let name = entry.name(Kid([1; 16]));
             assert_eq!(hex::encode(&name.id), id);

@@ -272,6 +272,9 @@ proptest! {
         fn refuses<T>(row: &[u8], decode: impl Fn(&[u8]) -> Result<T, eunoe_types::DecodeError>) -> bool {
             (0..row.len()).all(|length| decode(&row[..length]).is_err()) && decode(&[row, &[0]].concat()).is_err()
         }
+        // The number of recoveries is an optional last field.
+        prop_assert!(GenesisRow::decode(&[&genesis.encode()[..], &[0]].concat()).is_err());
+        let genesis = GenesisRow { recoveries: 0, ..genesis };
         prop_assert!(refuses(&genesis.encode(), GenesisRow::decode));
         prop_assert!(refuses(&key.encode(), KeyStateRow::decode));
         prop_assert!(refuses(&erasure.encode(), ErasureRow::decode));

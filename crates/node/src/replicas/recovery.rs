@@ -77,9 +77,9 @@ pub async fn recover(shared: &NodeContext, backups: Option<&Backups>, request: &
     let (groups, id) = (caught_up(shared).await?, request.group);
     check_version(&groups, Capability::GroupRecovery)?;
     let table = table(&groups)?;
-    let nodes = table
-        .group(id)
-        .ok_or_else(|| ApiError::not_found("group", "no such data group"))?;
+    let nodes = table.group(id).ok_or_else(|| {
+        ApiError::not_found("group", "no such data group; the control group needs a restore")
+    })?;
     if nodes.phase != GroupPhase::Unloaded && groups.with_id(id).barrier(QUORUM_TIMEOUT).await.is_ok() {
         return Ok(Stage::HasQuorum);
     }

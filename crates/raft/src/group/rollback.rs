@@ -1,11 +1,11 @@
-//! Proof that a replica was rolled back: a committed entry that it acknowledged and now lacks.
+//! Where a replica's log ends. It proves a rollback if that is before a committed entry that the replica acknowledged.
 
 use bytes::Bytes;
 use eunoe_types::NodeId;
 
 use super::GroupHandle;
-use crate::ServeError;
 use crate::codec::{decode_log_id, encode_log_id};
+use crate::{LogEnd, ServeError};
 
 impl GroupHandle {
     /// On the leader, returns the members that appear to be rolled back, each with an entry for [`Self::lacks`].
@@ -21,6 +21,15 @@ impl GroupHandle {
             Some((node, encode_log_id(&acknowledged.min(committed))))
         });
         lost.collect()
+    }
+
+    /// Returns the end of this replica's log. `None` if it is empty or has stopped.
+    pub async fn log_end(&self) -> Option<LogEnd> {
+        let last = self
+            .inner
+            .raft
+            .with_raft_state(|state| state.log_ids.last().map(LogEnd::of));
+        last.await.ok()?
     }
 
     /// Returns whether this replica's log ends before an entry, and so did any replica that this node deleted.

@@ -75,6 +75,7 @@ fn set(manifest: &SetManifest, sha256: &[u8; 32]) -> proto::BackupSet {
         bytes: manifest.bytes(),
         damaged: false,
         scheduled: manifest.shared.is_some(),
+        oldest_part_ms: Some(manifest.saved().0).filter(|saved| *saved < header.created.0),
     }
 }
 

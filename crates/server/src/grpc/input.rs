@@ -293,6 +293,7 @@ pub(super) fn new_conversation(request: proto::CreateConversationRequest) -> Api
         participants,
         purposes: purposes(request.purposes)?,
         retention_class: retention_class(request.retention_class)?,
+        origin_file: origin_file(&request.origin_file, request.omits_erased)?,
         origin: match request.origin.len() {
             0 | 16..=64 => request.origin.to_vec(),
             _ => {
@@ -352,4 +353,18 @@ fn purposes(given: Vec<String>) -> ApiResult<Vec<String>> {
         }
     }
     Ok(given)
+}
+
+fn origin_file(id: &[u8], omits_erased: bool) -> ApiResult<Option<eunoe_chat::chat::OriginFile>> {
+    match id.len() {
+        0 => Ok(None),
+        16..=64 => Ok(Some(eunoe_chat::chat::OriginFile {
+            id: id.to_vec(),
+            omits_erased,
+        })),
+        _ => Err(ApiError::invalid(
+            "origin_file",
+            "must be empty or 16 to 64 bytes",
+        )),
+    }
 }

@@ -11,6 +11,9 @@ use eunoe_core::control::{self, BackupSetKind};
 
 use super::{RestoreError, RestoreOptions, kind_label};
 
+/// How much older than the requested time the data may be without a question.
+const GAP_MS_MAX: u64 = 600_000;
+
 /// A complete backup set, with the SHA-256 of its manifest.
 pub(super) type Set = (SetManifest, [u8; 32]);
 
@@ -71,6 +74,21 @@ fn saved_by(mut data: Vec<ListedBackupSet>, at_ms: u64) -> Result<Vec<ListedBack
     let started = |set: &ListedBackupSet| Some(Header::parse_name(&set.name)?.0.0);
     data.retain(|set| finished(set).or(started(set)).is_some_and(|time| time <= at_ms));
     Ok(data)
+}
+
+/// Lets only the operator accept data that is older than a set of the requested time would suggest.
+pub(super) fn check_age(set: &SetManifest, at_ms: Option<u64>) -> Result<(), RestoreError> {
+    let saved = set.saved();
+    match at_ms.is_some_and(|at| saved < set.header.created || at.saturating_sub(saved.0) > GAP_MS_MAX) {
+        true => {
+            let seconds = i64::try_from(saved.0 / 1_000).unwrap_or_default();
+            Err(RestoreError::OlderData(
+                set.header.name(),
+                prost_types::Timestamp { seconds, nanos: 0 },
+            ))
+        }
+        false => Ok(()),
+    }
 }
 
 /// Returns the newest data that these key trees can decrypt.

@@ -38,6 +38,11 @@ pub enum RestoreError {
     /// All data is later than the requested time.
     #[error("no data was saved by that time; the earliest time that can be restored is {0}")]
     NoDataAt(prost_types::Timestamp),
+    /// Some of the data for the requested time is much older.
+    #[error(
+        "the data for that time is complete only up to {1}; nothing was changed. To accept that, use `--data {0}`"
+    )]
+    OlderData(String, prost_types::Timestamp),
     /// The backup set that would be restored has a manifest that cannot be read.
     #[error(
         "the manifest of the {kind} backup set {name} is damaged. Copy it again{}",

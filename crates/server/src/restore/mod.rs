@@ -81,6 +81,9 @@ pub struct Restored {
     /// When the oldest part of the data backup set was started, in milliseconds since 1970. Later changes of conversations may be lost.
     #[serde(default)]
     pub data_saved_ms: u64,
+    /// The time that the operator asked for.
+    #[serde(default)]
+    pub at_ms: Option<u64>,
     /// Whether the data is still to be loaded by the nodes that will store it.
     #[serde(default)]
     pub spread: bool,
@@ -141,8 +144,8 @@ impl RestoreOptions {
     fn check(&self, restored: Restored) -> Result<Restored, RestoreError> {
         let is_other =
             |options: &Option<String>, actual: &String| options.as_ref().is_some_and(|set| set != actual);
-        let is_later = self.at_ms.is_some_and(|at| restored.data_saved_ms > at);
-        if is_later || is_other(&self.data, &restored.data) || is_other(&self.keys, &restored.keys) {
+        let is_other_time = self.at_ms.is_some() && self.at_ms != restored.at_ms;
+        if is_other_time || is_other(&self.data, &restored.data) || is_other(&self.keys, &restored.keys) {
             return Err(RestoreError::OtherSets(restored.data, restored.keys));
         }
         Ok(restored)
@@ -197,6 +200,7 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
         passed_over,
     } = trees;
     let data = backup_sets::newest_of(sets.data, &keys.0.header, &offline.view())?;
+    backup_sets::check_age(&data.0, context.options.at_ms)?;
     let mut skipped_data = sets.data_names;
     skipped_data.retain(|name| *name > data.0.header.name());
     for name in &skipped_data {
@@ -233,6 +237,7 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
         incarnation: genesis.map_or(0, |genesis| genesis.incarnation.0),
         data: data.0.header.name(),
         keys: keys.0.header.name(),
+        at_ms: context.options.at_ms,
         data_saved_ms: data.0.saved().0,
         keys_saved_ms: keys.0.header.created.0,
         spread: context.options.spread,

@@ -22,6 +22,7 @@ fn restored() -> Restored {
         incarnation: 2,
         data: "000001700000000-1".to_owned(),
         keys: "000001700000001-1".to_owned(),
+        at_ms: None,
         data_saved_ms: 1_700_000_000,
         keys_saved_ms: 1_700_000_001,
         skipped_data: Vec::new(),

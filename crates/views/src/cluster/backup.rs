@@ -29,7 +29,7 @@ pub fn set_json(set: &BackupSet) -> Value {
     if !set.complete {
         return json!({"name": set.name, "kind": kind(set), "complete": false, "damaged": set.damaged});
     }
-    json!({
+    let mut json = json!({
         "name": set.name,
         "kind": kind(set),
         "complete": true,
@@ -40,7 +40,11 @@ pub fn set_json(set: &BackupSet) -> Value {
         "node": set.node_id,
         "bytes": set.bytes,
         "scheduled": set.scheduled,
-    })
+    });
+    if let Some(ms) = set.oldest_part_ms {
+        json["oldest_part_ms"] = ms.into();
+    }
+    json
 }
 
 fn set_text(set: &BackupSet) -> String {
@@ -49,7 +53,10 @@ fn set_text(set: &BackupSet) -> String {
         let state = if set.damaged { "DAMAGED" } else { "UNFINISHED" };
         return format!("{kind} {name}  {state}: it will never be restored");
     }
-    let saved = timestamp(set.created_ms);
+    let oldest = set
+        .oldest_part_ms
+        .map(|ms| format!(" (A GROUP ONLY UP TO {})", timestamp(ms)));
+    let saved = format!("{}{}", timestamp(set.created_ms), oldest.unwrap_or_default());
     format!(
         "{kind} {name}  saved {saved}, {} bytes, epoch {}, by node {}{}",
         set.bytes,
@@ -244,6 +251,7 @@ mod tests {
     fn backup_sets_are_formatted_as_json_and_text() {
         let set = BackupSet {
             scheduled: false,
+            oldest_part_ms: None,
             name: "001-1".to_owned(),
             kind: BackupKind::Keys.into(),
             complete: true,

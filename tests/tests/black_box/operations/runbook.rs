@@ -281,7 +281,11 @@ impl<'a> Machines<'a> {
         assert!(String::from_utf8_lossy(&printed).contains(&format!("next: run `systemctl {start}`")));
         new.iter().for_each(|id| self.start_node(*id));
         let finish = format!("{OPERATOR} {}", self.next("eunoe "));
-        until_succeeds(self.dir, &format!("{OPERATOR} --node 6 cluster status")).await;
+        until_succeeds(
+            self.dir,
+            &format!("{OPERATOR} --endpoint 127.0.0.1:{} cluster status", self.ports[5]),
+        )
+        .await;
         for _first_and_again in 0..2 {
             assert_eq!(succeeds(self.dir, &finish).await["nodes"], json!(new));
         }

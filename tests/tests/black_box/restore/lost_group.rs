@@ -12,6 +12,7 @@ use crate::erasure::{
     subject,
 };
 use crate::replicas::{move_replica, operate, set_replicas, until_settled};
+use crate::rights::tenant::Tenant;
 
 /// Returns a cluster whose first group is on nodes 1 to 3, and whose second is on nodes 3 to 5.
 async fn five_nodes() -> World {
@@ -205,4 +206,50 @@ async fn a_chosen_backup_ends_open_tails_and_its_erasures_are_purged_again() {
         .await;
     }
     until_purged(&client, &erasure.id).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn importing_a_file_again_after_a_recovery_undoes_no_erasure_and_no_redaction() {
+    const CHATS: usize = 16;
+    let world = five_nodes().await;
+    let shop = Tenant::with_policy(&world.cluster, "shop").await;
+    let set = world.operate(&["backup"]).await["sets"][0]["name"].clone();
+    let turns = ["xylophone", "secret"].map(|text| json!({"from": "visitor", "text": text}));
+    let chat = |n| {
+        format!(
+            "{}\n",
+            json!({"id": format!("c{n}"), "visitor": format!("v{n}"), "turns": turns})
+        )
+    };
+    let import = format!(
+        "import {}",
+        shop.write("chats.jsonl", &String::from_iter((0..=CHATS).map(chat)))
+    );
+    shop.run(&import).await;
+    for n in 1..=CHATS {
+        shop.run(&format!("redact --ref c{n} --seq 2 --reason sensitive"))
+            .await;
+    }
+    shop.run("subject erase v0").await;
+    world.cluster.kill(4).await;
+    world.cluster.kill(5).await;
+    let from = set.as_str().unwrap();
+    operate(
+        &world.cluster,
+        &format!("recover-group 2 --lost 4,5 --accept-data-loss --from {from}"),
+    )
+    .await;
+    shop.run("policy confirm-restore --role dpo").await;
+
+    let refused = shop.output(&import).await.stderr;
+    assert!(String::from_utf8_lossy(&refused).contains("ORIGINS_LOST"));
+    let counts = shop
+        .run(&format!("{import} --erased {}", shop.write("erased", "v0\n")))
+        .await;
+    assert!(counts["conversations"] != 0 && counts["erased"] == 1, "{counts}");
+    assert_eq!(shop.lines("search xylophone").await.len(), CHATS);
+    assert_eq!(shop.lines("search secret").await.len(), 0);
+    // A new file needs no list.
+    shop.run(&format!("import {}", shop.write("new.jsonl", &chat(99))))
+        .await;
 }

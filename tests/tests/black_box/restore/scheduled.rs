@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use eunoe_client::Client;
 use eunoe_tests::cluster::{Cluster, Setup};
+use eunoe_tests::exposition;
 use eunoe_tests::wait::until_true;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -195,6 +196,14 @@ async fn assert_uploads_only_changes(world: &World, client: &Client) {
     .await;
     world.until_saved().await;
     world.operate(&["drill", "restore"]).await;
+    let mut uploaded = 0.0;
+    for node in world.cluster.nodes() {
+        let metrics = exposition::parse(&world.cluster.metrics(node).await).unwrap();
+        let value = |name| metrics.get(name).map_or(0.0, |family| family.sum(name, &[]));
+        assert_eq!(value("eunoe_backup_interval_seconds"), 1.0);
+        uploaded += value("eunoe_backup_uploaded_bytes_total");
+    }
+    assert!(uploaded > 0.0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -229,7 +238,11 @@ async fn a_restore_to_a_time_has_the_data_of_then_and_the_erasures_of_now() {
         refused.contains("the earliest time that can be restored"),
         "{refused}"
     );
+    let refused = new.restore(&["--at", "2200-01-01"]).await.unwrap_err();
+    assert!(refused.contains("is complete only up to"), "{refused}");
     new.restore(&["--at", &at]).await.unwrap();
+    let refused = new.restore(&["--at", "2200-01-01"]).await.unwrap_err();
+    assert!(refused.contains("this directory is restored from"), "{refused}");
     new.start();
     let client = new.client(&world.cluster, "platform", TENANT).await;
     assert_erased(&client, &anna).await;

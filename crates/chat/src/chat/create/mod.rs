@@ -17,6 +17,7 @@ use tokio::time::Instant;
 
 use super::ChatService;
 use super::conversations::{ConversationView, reply_error};
+use super::origin::OriginFile;
 use super::service::CAPACITY_TIMEOUT;
 use crate::call::caller::Caller;
 use crate::cipher::decrypt::ParticipantView;
@@ -53,6 +54,8 @@ pub struct NewConversation {
     pub retention_class: String,
     /// Identifies the record of an import file that it comes from. May be empty.
     pub origin: Vec<u8>,
+    /// That file.
+    pub origin_file: Option<OriginFile>,
     /// When it started, if it is imported.
     pub time: Option<TimeMs>,
     /// The [generation](crate::gate::subject::generation) that its first visitor must have.
@@ -172,6 +175,9 @@ impl ChatService {
             .retention_class(&tenant, &new.retention_class)
             .await?;
         let origin = Box::pin(self.new_origin(&tenant, &new.origin)).await?;
+        if let Some(file) = &new.origin_file {
+            Box::pin(self.check_file(&tenant, file)).await?;
+        }
         let name = new.name();
         // The search for an origin has passed the barrier too.
         let is_current = granted.is_some() || origin.is_some();

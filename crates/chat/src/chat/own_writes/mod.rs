@@ -248,6 +248,7 @@ impl ChatService {
             ),
             ("retention_class", new.retention_class != DEFAULT_CLASS),
             ("origin", !new.origin.is_empty()),
+            ("origin_file", new.origin_file.is_some()),
             ("create_time", new.time.is_some()),
         ])?;
         new.request_id = writer.scoped(&new.request_id);

@@ -57,7 +57,8 @@ pub(super) async fn run(global: &Global, args: &FinishArgs) -> Result<(), Failur
         finished?;
         plan.finish(&args.dir)?;
     }
-    let next = "have each blocked tenant's DPO run `eunoe policy confirm-restore`; give your clients the new addresses; \
+    let next = "have each blocked tenant's DPO run `eunoe policy confirm-restore`; give your clients the new addresses, \
+        which their contexts in the directory now have; \
         run `eunoe doctor`";
     output::result(global.output, &json!({"nodes": ids, "next": next}), || {
         format!(
@@ -129,7 +130,7 @@ impl Steps<'_> {
             .iter()
             .filter(|new| status.nodes.iter().all(|it| it.id != new.id))
         {
-            self.note(&format!("adding node {}", node.id));
+            self.note(&format!("adding node {}, which must be running", node.id));
             let request = AddNodeRequest {
                 client_address: node.client.clone(),
                 peer_address: node.peer.clone(),

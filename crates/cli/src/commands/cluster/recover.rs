@@ -19,7 +19,7 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(45);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const NOTE_INTERVAL: Duration = Duration::from_secs(90);
 
-const EFFECTS: &str = "The other groups and the keys lose nothing, so erased people stay erased. Readers of this group and \
+const EFFECTS: &str = "The other groups and the keys lose nothing, and no erasure is undone. Readers of this group and \
     of inboxes must start again. Each tenant with a policy, restrictions or holds is blocked until its DPO runs `eunoe \
     policy confirm-restore`.";
 
@@ -49,6 +49,16 @@ pub(super) async fn run(global: &Global, cluster: &Cluster<'_>, args: RecoverArg
         backup_set: args.from.clone().filter(|_| !from_replica).unwrap_or_default(),
     };
     let found = cluster.recover_group(request).await?;
+    if found.from_backup && args.from.is_some() {
+        let replica = found
+            .node_id
+            .map(|node| format!("the replica on node {node}, which this deletes, or "));
+        let replica = replica.unwrap_or_default();
+        let warning = format!(
+            "{replica}another set may have more, also under a legal hold; without --from, the furthest is used"
+        );
+        output::warn(global.output, &warning);
+    }
     let note = |line: &str| (global.output == Output::Text).then(|| output::note(line));
     let (stage, text, next) = match found.stage() {
         RecoveryStage::Planned => (

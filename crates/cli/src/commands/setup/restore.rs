@@ -60,12 +60,19 @@ impl Plan {
         node_dir(dir, node.id).join(nodes::CERT)
     }
 
-    /// Forgets the old nodes, whose certificates had to be renewable until they had released their shares.
+    /// Forgets the old nodes, whose certificates had to be renewable until they had released their shares, and gives
+    /// the clients' contexts the new addresses.
     pub(crate) fn finish(mut self, dir: &Path) -> Result<(), Failure> {
         let (mut inventory, _lock) = Inventory::open_without_authority(dir)?;
         let first = self.nodes.first().map_or(0, |node| node.id);
         inventory.nodes.retain(|node| node.id >= first);
         inventory.write(dir)?;
+        for (name, client) in &inventory.clients {
+            let context = client_dir(dir, name).join(clients::CONTEXT);
+            if let Some(role) = Role::from_name(&client.role).filter(|_| context.is_file()) {
+                clients::context(&inventory, role).update(&context)?;
+            }
+        }
         self.is_finished = true;
         self.write(dir)
     }
@@ -169,7 +176,7 @@ fn certify(
     })
 }
 
-/// Writes the configurations, and gives the clients' contexts the new addresses.
+/// Writes the configurations.
 fn configure(inventory: &Inventory, dir: &Path, plan: &Plan, settings: &Table) -> Result<(), Failure> {
     let mut new = inventory.clone();
     for (at, node) in plan.nodes.iter().enumerate() {
@@ -193,12 +200,6 @@ fn configure(inventory: &Inventory, dir: &Path, plan: &Plan, settings: &Table) -
         }
         config.extend((at == 0).then(|| ("restored".to_owned(), true.into())));
         write_toml(&own.join(CONFIG), &config)?;
-    }
-    for (name, client) in &inventory.clients {
-        let context = client_dir(dir, name).join(clients::CONTEXT);
-        if let Some(role) = Role::from_name(&client.role).filter(|_| context.is_file()) {
-            clients::context(&new, role).update(&context)?;
-        }
     }
     Ok(())
 }

@@ -4,8 +4,8 @@ use eunoe_types::limits::VOTERS_MAX;
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{Fault, GroupId, NodeId};
 
+use super::apply_recovery;
 use super::command::{ReplicaCommand, ReplicaReport};
-use super::recovery;
 use super::table::{
     GroupPhase, GroupReplicas, NodeSet, ReplicaSettings, ReplicaTable, ReplicaTarget, RestoreSource,
     replica_table,
@@ -69,14 +69,14 @@ pub(crate) fn apply(txn: &mut Txn<'_>, command: &ReplicaCommand) -> Result<Answe
                 source,
             },
             Some(table),
-        ) => recovery::start(
+        ) => apply_recovery::start(
             txn,
             (genesis, table.clone()),
             (group, version, source),
             &nodes.storing,
         )?,
         (ReplicaCommand::Unpurged(report, ids), Some(table)) => {
-            return recovery::reset_purged(txn, table, *report, ids);
+            return apply_recovery::reset_purged(txn, table, *report, ids);
         }
         (_, Some(table)) => change(&nodes, table.clone(), command),
     };

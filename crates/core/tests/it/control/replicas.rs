@@ -1,8 +1,8 @@
 //! The replica table.
 
 use eunoe_core::control::{
-    self, Command, GroupPhase, GroupReplicas, NodeSet, Rejection, ReplicaCommand, ReplicaReport,
-    ReplicaSettings, ReplicaTable, ReplicaTarget, Reply, RestoreSource,
+    self, Command, GroupPhase, GroupReplicas, NodeSet, RecoverySource, Rejection, ReplicaCommand,
+    ReplicaReport, ReplicaSettings, ReplicaTable, ReplicaTarget, Reply, RestoreSource,
 };
 use eunoe_types::{GroupId, NodeId};
 
@@ -298,4 +298,58 @@ fn only_the_assigned_node_loads_a_restored_group() {
     assert_eq!(group.report(ReplicaCommand::PhaseEnded, 2), Reply::Done);
     assert_eq!(group.first().phase, GroupPhase::Running);
     assert!(group.table().source.is_some(), "other groups are not loaded");
+}
+
+#[test]
+fn a_recovery_leaves_the_group_to_its_survivor_and_is_counted() {
+    let mut group = with_table();
+    let recover = |group: &mut Group, survivor: Option<u64>, backup| {
+        let source = RecoverySource {
+            survivor: survivor.map(NodeId),
+            backup,
+        };
+        let version = group.first().version;
+        group.change(ReplicaCommand::Recover {
+            group: FIRST,
+            version,
+            source,
+        })
+    };
+    let refused = Reply::Rejected(Rejection::BadReplicas);
+    assert_eq!(
+        recover(&mut group, Some(3), None),
+        Reply::Rejected(Rejection::WrongVersion)
+    );
+    group.propose(&Command::RaiseVersion(17));
+    for survivor in [None, Some(4)] {
+        assert_eq!(recover(&mut group, survivor, None), refused);
+    }
+    let unpurged = |report| ReplicaCommand::Unpurged(report, Vec::new());
+    assert_eq!(
+        group.report(unpurged, 3),
+        Reply::Rejected(Rejection::ReplicasChanged)
+    );
+
+    let rule_change = control::last_rule_change(&group.rows).unwrap();
+    assert_eq!(recover(&mut group, Some(3), None), Reply::Done);
+    let first = group.first();
+    assert!(first.is_recovering());
+    assert_eq!((first.replicas, first.deleting), (nodes(&[3]), nodes(&[1, 2])));
+    assert_eq!(control::rule_changes(&group.rows, rule_change).unwrap(), None);
+    assert_eq!(group.place(&[4]), refused, "only node 3 has the state");
+    assert_eq!(
+        group.report(unpurged, 1),
+        Reply::Rejected(Rejection::ReplicasChanged)
+    );
+
+    // A second recovery replaces it, and any node may load that one.
+    assert_eq!(recover(&mut group, None, Some([7; 32])), Reply::Done);
+    assert_eq!(group.place(&[4]), Reply::Done);
+    assert_eq!(group.report(unpurged, 4), Reply::Done);
+    assert_eq!(group.report(ReplicaCommand::PhaseEnded, 4), Reply::Done);
+    assert_eq!(
+        (group.first().phase, group.first().recovery.number),
+        (GroupPhase::Running, 2)
+    );
+    assert_eq!(control::genesis(&group.rows).unwrap().unwrap().recoveries, 2);
 }

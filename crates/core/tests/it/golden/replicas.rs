@@ -1,7 +1,7 @@
 //! Golden commands and the row of the replica table, in a separate command history.
 
-use eunoe_core::control::{Command, ReplicaCommand, ReplicaReport, ReplicaSettings};
-use eunoe_types::{GroupId, NodeId};
+use eunoe_core::control::{Command, RecoverySource, ReplicaCommand, ReplicaReport, ReplicaSettings};
+use eunoe_types::{ErasureId, GroupId, NodeId};
 
 use super::control_commands::{assert_commands, rows_after};
 use crate::control::replicas::{nodes, target};
@@ -79,4 +79,34 @@ fn the_row_matches_golden_bytes() {
     rows.retain(|(key, _)| key == "a5");
     let row = "01060501013c0101000400010101000000020101010000000001010100000000010101000000";
     assert_golden(&[("a5", row)], &rows);
+}
+
+#[test]
+fn the_commands_of_a_recovery_match_golden_bytes_and_decode() {
+    let (node, group, version) = (NodeId(1), GroupId(2), 3);
+    let source = RecoverySource {
+        survivor: Some(node),
+        backup: Some([7; 32]),
+    };
+    let unpurged = ReplicaCommand::Unpurged(ReplicaReport { node, group, version }, vec![ErasureId([9; 16])]);
+    assert_commands(
+        &[
+            (
+                "recover",
+                "01780b020301010707070707070707070707070707070707070707070707070707070707070707",
+            ),
+            ("unpurged", "01780c0102030109090909090909090909090909090909"),
+        ],
+        vec![
+            (
+                "recover",
+                Command::Replicas(ReplicaCommand::Recover {
+                    group,
+                    version,
+                    source,
+                }),
+            ),
+            ("unpurged", Command::Replicas(unpurged)),
+        ],
+    );
 }

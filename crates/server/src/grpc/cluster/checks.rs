@@ -125,7 +125,8 @@ fn restorable(check: &mut Check, survival: &Survival, now_ms: u64) {
     let fix = match interval_ms {
         0 => "Set `interval_s = 60` in `[backup]`, or run `eunoe cluster backup` from a timer.",
         _ => {
-            "The log of the control group's leader names the group that it cannot save, or the destination's error."
+            "The log of the control group's leader names the group that it cannot save, or the destination's error. \
+             If the destination was emptied, run `eunoe cluster backup`."
         }
     };
     if !survival.damaged_set.is_empty() {

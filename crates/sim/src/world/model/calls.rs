@@ -102,6 +102,7 @@ fn conversation(chat: Chat, text: &str) -> NewConversation {
         purposes: listed.map(name).collect(),
         retention_class: DEFAULT_CLASS.into(),
         origin: Vec::new(),
+        origin_file: None,
         visitor_generation: None,
     }
 }

@@ -113,6 +113,7 @@ pub(super) fn conversation(create: &Create) -> NewConversation {
         purposes: vec![PURPOSE.into()],
         retention_class: retention_class(create).into(),
         origin: Vec::new(),
+        origin_file: None,
         visitor_generation: None,
     }
 }

@@ -181,6 +181,7 @@ impl Case {
                 .into(),
             retention_class: DEFAULT_CLASS.into(),
             origin: Vec::new(),
+            origin_file: None,
             visitor_generation: None,
         };
         self.chat = Some(

@@ -1,6 +1,5 @@
-//! How far a replica's log goes.
+//! How far a log or a state goes.
 
-use super::GroupHandle;
 use crate::types::LogId;
 
 /// The last entry of a log or a state. A greater one has every committed entry of a lesser one, as in an election.
@@ -21,16 +20,5 @@ impl LogEnd {
             leader: id.leader_id.node_id,
             index: id.index,
         }
-    }
-}
-
-impl GroupHandle {
-    /// Returns the end of this replica's log. `None` if it is empty or has stopped.
-    pub async fn log_end(&self) -> Option<LogEnd> {
-        let last = self
-            .inner
-            .raft
-            .with_raft_state(|state| state.log_ids.last().map(LogEnd::of));
-        last.await.ok()?
     }
 }
