@@ -141,9 +141,12 @@ pub(super) fn take_desk(chat: &mut Chat, stored: &Conversation) -> Desk {
     let assignee = stored.assignee.as_ref().map(|who| &who.subject);
     desk.former
         .retain(|subject| is_kept(subject) && assignee != Some(subject));
+    let mut removed = Vec::from_iter(stored.lost_removals.iter().map(|who| who.subject.clone()));
     desk.assignee = desk
         .assignee
-        .filter(|subject| is_kept(subject) && assignee.is_none());
+        .filter(|subject| is_kept(subject) && assignee.is_none() && !removed.contains(subject));
+    removed.retain(|subject| !subject.is_empty() && !desk.former.contains(subject));
+    desk.former.extend(removed);
     if !stored.labels.is_empty() || !stored.fields.is_empty() {
         desk.labels.clear();
         desk.fields.clear();

@@ -12,4 +12,3 @@ mod notifier;
 pub mod rights;
 pub mod search_index;
 pub mod services;
-mod value_names;

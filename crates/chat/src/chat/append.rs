@@ -133,7 +133,7 @@ impl ChatService {
         }
         self.apply_rules(tenant, message)?;
         let id = request_id(&keys, message.request_id.as_deref())?;
-        self.empty_if_redacted(&cached, id, message)?;
+        self.empty_if_removed(&cached, id, message)?;
         let (time, annotation) = (
             self.content_date(&cached, message.time)?,
             self.annotation(message).await?,
@@ -191,19 +191,17 @@ impl ChatService {
         })
     }
 
-    /// Drops the content of a message that was redacted, because a restore or a recovery may have lost it since.
-    fn empty_if_redacted(
+    /// Drops the content of a message that was redacted or rectified, because a restore or a recovery may have lost it since.
+    fn empty_if_removed(
         &self,
         cached: &CachedConversation,
         id: MessageId,
         message: &mut MessageInput,
     ) -> ApiResult<()> {
+        let has = |entry| ApiResult::Ok(self.journal(cached).first_like(entry)?.is_some());
         let may_be_lost = self.context.incarnation(cached.recovery)? != Incarnation(1);
         if may_be_lost
-            && self
-                .journal(cached)
-                .first_like(Entry::Redaction(id, data::RedactionReason::Other))?
-                .is_some()
+            && (has(Entry::Redaction(id, data::RedactionReason::Other))? || has(Entry::Rectification(id, 0))?)
         {
             message.parts = vec![PartInput {
                 content: PartContent::Text(String::new()),

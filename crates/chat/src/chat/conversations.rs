@@ -67,6 +67,8 @@ pub struct DeskView {
     pub assignee: Option<usize>,
     /// The participants who were removed.
     pub removed: Vec<usize>,
+    /// The participants who had been removed before an import created the conversation again.
+    pub lost_removals: Vec<usize>,
     /// Labels and custom fields.
     pub details: Details,
     /// The purposes of those, and of a changed title.

@@ -2,15 +2,18 @@
 //! not bring back what was erased. Only a keyed hash of the origin is stored.
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::data::ParticipantsOf;
 use eunoe_core::record::{Collection, Expected, RecordName};
 use eunoe_core::{Capability, control};
 use eunoe_custody::Tenant;
 use eunoe_proto::erasure::ErasureReason;
 use eunoe_proto::record::ImportedLine;
-use eunoe_types::{ConversationId, Fault, Kid};
+use eunoe_types::{ConversationId, Fault, Incarnation, Kid};
 
-use super::ChatService;
+use super::{ChatService, ConversationView};
+use crate::inventory::Value;
 use crate::storage::journal::{Entry, Journal};
+use crate::storage::value_names::hash;
 
 /// The most erasures of a tenant that are searched for one that an import could undo.
 const ERASURES_MAX: usize = 1_000;
@@ -100,6 +103,37 @@ impl ChatService {
             field: Some("origin_file".into()),
             ..ApiError::precondition("ORIGINS_LOST", message)
         })
+    }
+
+    /// Returns whether a conversation's title had been replaced when a restore or a recovery lost the conversation.
+    pub(super) fn had_other_title(&self, tenant: Kid, id: &ConversationId) -> ApiResult<bool> {
+        let journal = Journal {
+            records: self.context.records(),
+            tenant,
+            owner: id.kid(),
+        };
+        Ok(journal
+            .lost_names(&[Entry::FormerDetails])?
+            .contains(&hash(Value::Title, "")))
+    }
+
+    /// Adds to the view of an imported conversation whose removal was lost with the conversation.
+    pub async fn add_lost_removals(&self, view: &mut ConversationView) -> ApiResult<()> {
+        let (groups, id) = (&self.context.groups, view.id);
+        if self.context.incarnation(groups.last_recovery())? == Incarnation(1) {
+            return Ok(());
+        }
+        self.context.barriers(&id).await?;
+        for (at, row) in groups.of(&id).ask(ParticipantsOf(id)).await?.iter().enumerate() {
+            let entries = self
+                .context
+                .records()
+                .rows(&Entry::Removal(row.kid).name(id.kid()), None, 1)?;
+            if !entries.is_empty() && !view.desk.removed.contains(&at) {
+                view.desk.lost_removals.push(at);
+            }
+        }
+        Ok(())
     }
 
     /// Stores the record that [`new_origin`](Self::new_origin) named.

@@ -3,6 +3,8 @@
 //!
 //! An entry has no value, and ends with its conversation, person or tenant.
 
+use std::collections::BTreeSet;
+
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::RedactionReason;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
@@ -30,6 +32,8 @@ pub enum Entry {
     Attributes,
     /// A tenant first imported the file with this keyed hash in this incarnation.
     Import(MessageId, Incarnation),
+    /// What [`Entry::Details`] named when the conversation itself was lost. An import does not set them again.
+    FormerDetails,
 }
 
 impl Entry {
@@ -42,6 +46,7 @@ impl Entry {
             Self::Details => vec![4],
             Self::Attributes => vec![5],
             Self::Import(file, since) => [&[6][..], &file.0, &since.0.to_be_bytes()].concat(),
+            Self::FormerDetails => vec![7],
         };
         RecordName::new(Collection::Journal, owner, id)
     }
@@ -56,6 +61,7 @@ impl Entry {
             4 => Self::Details,
             5 => Self::Attributes,
             6 => Self::Import(MessageId(d.array()?), Incarnation(u32::from_be_bytes(d.array()?))),
+            7 => Self::FormerDetails,
             unknown => return Err(DecodeError::UnknownTag(unknown)),
         };
         d.finish()?;
@@ -114,12 +120,40 @@ impl Journal<'_> {
         }
     }
 
-    /// Returns the content of [`Entry::Details`] or [`Entry::Attributes`].
+    /// Returns the content of an entry about details or attributes.
     pub fn losses(self, entry: Entry) -> ApiResult<Option<Opened<Losses>>> {
         self.records.get(&entry.name(self.owner))
     }
 
-    /// Adds to that content. Only a binding write makes a re-key due; any other waits for the next export.
+    /// Returns the hashes of the names in these entries.
+    pub fn lost_names(self, entries: &[Entry]) -> ApiResult<BTreeSet<u64>> {
+        let mut names = BTreeSet::new();
+        for entry in entries {
+            names.extend(
+                self.losses(*entry)?
+                    .into_iter()
+                    .flat_map(|it| it.value.last.into_keys()),
+            );
+        }
+        Ok(names)
+    }
+
+    /// Turns the [`Entry::Details`] of a lost conversation into [`Entry::FormerDetails`]. The conversation may be created
+    /// again, with the same key and its first version.
+    pub async fn retire_details(self, details: Opened<Losses>) -> ApiResult<()> {
+        let (records, former) = (self.records, self.losses(Entry::FormerDetails)?);
+        let expected = unchanged(former.as_ref());
+        let lost = Vec::from_iter(details.value.last);
+        let losses = with_losses(former.map(|it| it.value).unwrap_or_default(), &lost);
+        let name = Entry::FormerDetails.name(self.owner);
+        let writes = vec![
+            records.put(name, &[self.tenant], expected, &losses)?,
+            RecordWrite::delete(details.name, Expected::Any),
+        ];
+        records.write_control(self.tenant, writes).await
+    }
+
+    /// Adds to an entry's content. Only a binding write makes a re-key due; any other waits for the next export.
     pub(super) async fn add(self, entry: Entry, lost: &[(u64, u64)], is_binding: bool) -> ApiResult<()> {
         if lost.is_empty() || !self.is_kept(Capability::ValueJournal).await? {
             return Ok(());
@@ -172,6 +206,7 @@ mod tests {
             (Entry::Rectification(message, 258), format!("03{body}00000102")),
             (Entry::Details, "04".into()),
             (Entry::Attributes, "05".into()),
+            (Entry::FormerDetails, "07".into()),
             (
                 Entry::Import(message, Incarnation(258)),
                 format!("06{body}00000102"),

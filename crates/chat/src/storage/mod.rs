@@ -13,4 +13,5 @@ pub mod reach;
 mod recent_rows;
 pub(crate) mod rejection;
 pub mod scan;
+pub mod value_names;
 pub mod version;

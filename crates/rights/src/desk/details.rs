@@ -14,8 +14,10 @@ use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::inventory::Value;
 use eunoe_chat::records::{Opened, retry_conflicts, unchanged};
 use eunoe_chat::storage::cache::{CachedConversation, conversation_not_found};
+use eunoe_chat::storage::journal::Entry;
 use eunoe_chat::storage::loss::{Loss, Trace};
 use eunoe_chat::storage::naming::{details_name, marker_name, purpose_details_name};
+use eunoe_chat::storage::value_names::hash;
 use eunoe_chat::wire::{bounded, required};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
@@ -28,7 +30,6 @@ use prost::Message as _;
 
 use super::changes::{Target, done};
 use super::{DeskService, title};
-use crate::value_names::hash;
 
 /// Maximum labels, and maximum fields.
 const ITEMS_MAX: usize = 32;
@@ -118,6 +119,14 @@ fn lost(old: &Details, new: &Details) -> Vec<u64> {
         .collect()
 }
 
+/// Drops what was removed or overwritten before, because a restore or a recovery may have lost that change.
+fn leave_out(change: &mut UpdateConversationRequest, lost: &BTreeSet<u64>) {
+    let is_lost = |value, name: &str| lost.contains(&hash(value, name));
+    change.add_labels.retain(|label| !is_lost(Value::Label, label));
+    change.fields.retain(|name, _| !is_lost(Value::Field, name));
+    change.title.take_if(|_| is_lost(Value::Title, ""));
+}
+
 impl DeskService {
     /// Changes a conversation's title, labels and custom fields.
     pub async fn update_conversation(
@@ -164,6 +173,13 @@ impl DeskService {
             return Ok((cached, None));
         }
         let (mut change, mut old) = (masked(change, Masking::of(&rules, [target.2]))?, merged(&stored));
+        if change.only_if_unset {
+            let journal = self.chat.journal(&cached);
+            leave_out(
+                &mut change,
+                &journal.lost_names(&[Entry::Details, Entry::FormerDetails])?,
+            );
+        }
         if change.title.is_some() && old.title.is_empty() {
             records.require(Capability::TitleChanges).await?;
             old.title = self.chat.first_title(id).await?.ok_or_else(ApiError::erased)?;

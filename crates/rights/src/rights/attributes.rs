@@ -14,6 +14,7 @@ use eunoe_chat::records::{Opened, retry_conflicts};
 use eunoe_chat::storage::journal::{Entry, Journal};
 use eunoe_chat::storage::loss::Loss;
 use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::value_names::hash;
 use eunoe_chat::wire::{bounded, stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control;
@@ -26,7 +27,6 @@ use eunoe_types::{Bucket, Kid, TenantId, TimeMs, limits};
 
 use super::RightsService;
 use super::minimise::{is_form_text, minimise};
-use crate::value_names::hash;
 
 /// Maximum attributes per call.
 const ATTRIBUTES_MAX: usize = 32;

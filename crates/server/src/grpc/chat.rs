@@ -81,10 +81,14 @@ impl Chat {
         let create = |new: NewConversation| async move {
             // The cluster version only increases, so an origin that can be stored now is stored by the call.
             let origin_stored = !new.origin.is_empty() && self.service.stores_origins().await?;
-            let (view, created) = self
+            let (mut view, created) = self
                 .service
                 .create_conversation(tenant, &auth::accessor(caller), new)
                 .await?;
+            if origin_stored {
+                let added = Box::pin(self.service.add_lost_removals(&mut view)).await;
+                added.map_err(ApiError::after_the_effect)?;
+            }
             Ok(proto::CreateConversationResponse {
                 conversation: Some(convert::conversation(view)),
                 created,

@@ -179,6 +179,11 @@ pub(super) fn conversation(view: ConversationView) -> proto::Conversation {
     };
     let read_markers = desk.read_markers.into_iter().map(marker).collect();
     let assignee = desk.assignee.and_then(|at| people.get(at).cloned());
+    let lost_removals = desk
+        .lost_removals
+        .iter()
+        .filter_map(|at| people.get(*at).cloned());
+    let lost_removals = lost_removals.collect();
     let (mut participants, mut former_participants) = (Vec::with_capacity(people.len()), Vec::new());
     for (at, person) in people.into_iter().enumerate() {
         match desk.removed.contains(&at) {
@@ -189,6 +194,7 @@ pub(super) fn conversation(view: ConversationView) -> proto::Conversation {
     proto::Conversation {
         assignee,
         former_participants,
+        lost_removals,
         read_markers,
         labels: desk.details.labels,
         fields: desk.details.fields,

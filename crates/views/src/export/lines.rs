@@ -346,6 +346,8 @@ pub(super) fn conversation(conversation: &Conversation) -> Value {
         content_state: _,
         // It repeats the labels and the names of the fields.
         detail_purposes: _,
+        // Only a creation returns them.
+        lost_removals: _,
     } = conversation;
     let people = |people: &[Participant]| people.iter().map(person).collect::<Value>();
     let markers = read_markers.iter().map(|ReadMarker { participant, seq }| {

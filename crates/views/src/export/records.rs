@@ -229,6 +229,8 @@ pub(super) fn conversation(l: Language, number: u64, conversation: &Conversation
         content_state: _,
         // It repeats the labels and the names of the fields.
         detail_purposes: _,
+        // Only a creation returns them.
+        lost_removals: _,
     } = conversation;
     let people = |people: &[Participant]| join(people.iter().map(|each| person(l, each, subject)));
     let fields = fields

@@ -1,5 +1,6 @@
 //! `eunoe cluster recover-group`, on five nodes of which two are lost.
 
+use eunoe_client::desk_types::UpdateConversationRequest;
 use eunoe_client::{Client, TailStart, input};
 use eunoe_tests::cluster::{Cluster, Setup};
 use eunoe_tests::wait::until_true;
@@ -209,16 +210,19 @@ async fn a_chosen_backup_ends_open_tails_and_its_erasures_are_purged_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn importing_a_file_again_after_a_recovery_undoes_no_erasure_and_no_redaction() {
+async fn importing_a_file_again_after_a_recovery_undoes_no_erasure_and_no_removal() {
     const CHATS: usize = 16;
     let world = five_nodes().await;
     let shop = Tenant::with_policy(&world.cluster, "shop").await;
     let set = world.operate(&["backup"]).await["sets"][0]["name"].clone();
-    let turns = ["xylophone", "secret"].map(|text| json!({"from": "visitor", "text": text}));
+    let turns = ["xylophone", "secret", "mistake"].map(|text| json!({"from": "visitor", "text": text}));
     let chat = |n| {
         format!(
             "{}\n",
-            json!({"id": format!("c{n}"), "visitor": format!("v{n}"), "turns": turns})
+            json!({
+                "id": format!("c{n}"), "visitor": format!("v{n}"), "turns": turns, "title": "old",
+                "assignee": "emil", "labels": ["kept", "deleted"], "fields": {"plan": "pro", "phone": "1"},
+            })
         )
     };
     let import = format!(
@@ -226,9 +230,23 @@ async fn importing_a_file_again_after_a_recovery_undoes_no_erasure_and_no_redact
         shop.write("chats.jsonl", &String::from_iter((0..=CHATS).map(chat)))
     );
     shop.run(&import).await;
+    let platform = world.cluster.client("shop").await;
     for n in 1..=CHATS {
-        shop.run(&format!("redact --ref c{n} --seq 2 --reason sensitive"))
-            .await;
+        for change in [
+            "redact --seq 2 --reason sensitive",
+            "subject rectify --seq 3 --text right",
+            "conversation update --unlabel deleted --field phone=",
+            "conversation remove emil",
+        ] {
+            shop.run(&format!("{change} --ref c{n}")).await;
+        }
+        let retitle = UpdateConversationRequest {
+            conversation: Some(input::by_ref(format!("c{n}"))),
+            purpose: PURPOSE.into(),
+            title: Some("new".into()),
+            ..Default::default()
+        };
+        platform.update_conversation(retitle).await.unwrap();
     }
     shop.run("subject erase v0").await;
     world.cluster.kill(4).await;
@@ -249,6 +267,19 @@ async fn importing_a_file_again_after_a_recovery_undoes_no_erasure_and_no_redact
     assert!(counts["conversations"] != 0 && counts["erased"] == 1, "{counts}");
     assert_eq!(shop.lines("search xylophone").await.len(), CHATS);
     assert_eq!(shop.lines("search secret").await.len(), 0);
+    assert_eq!(shop.lines("search mistake").await.len(), 0);
+    for n in 1..=CHATS {
+        let shown = shop.run(&format!("conversation show --ref c{n}")).await;
+        assert_eq!(
+            (&shown["labels"], &shown["fields"]),
+            (&json!(["kept"]), &json!({"plan": "pro"})),
+            "{shown}"
+        );
+        assert!(
+            shown["title"] != "old" && !shown["participants"].to_string().contains("emil"),
+            "{shown}"
+        );
+    }
     // A new file needs no list.
     shop.run(&format!("import {}", shop.write("new.jsonl", &chat(99))))
         .await;

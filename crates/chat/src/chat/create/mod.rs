@@ -192,6 +192,11 @@ impl ChatService {
         }
         let (rules, purposes) = (self.gate.rules(tenant.key().kid())?, new.purposes.iter());
         Masking::of(&rules, purposes.map(String::as_str)).text(Value::Title, &mut new.title);
+        if let Some(id) = found.id.filter(|_| !new.origin.is_empty())
+            && self.had_other_title(tenant.key().kid(), &id)?
+        {
+            new.title.clear();
+        }
         Ok(Creation {
             tenant: tenant.key().kid(),
             new,

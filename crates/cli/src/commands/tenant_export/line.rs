@@ -52,6 +52,8 @@ impl Line {
             labels,
             fields,
             detail_purposes,
+            // Only a creation returns them.
+            lost_removals: _,
             // An import renumbers the messages, and its format has no read markers.
             head_seq: _,
             read_markers: _,

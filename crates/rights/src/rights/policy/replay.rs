@@ -88,7 +88,7 @@ impl RightsService {
                     owner: name.owner,
                 };
                 match Entry::parse(&name).map_err(Fault::from)? {
-                    Entry::Import(..) => {}
+                    Entry::Import(..) | Entry::FormerDetails => {}
                     Entry::Removal(_) | Entry::Details | Entry::Attributes if replay.listed.is_some() => {}
                     Entry::Details | Entry::Attributes => {
                         replay.report.removed_values += stale::remove(self, tenant_id, own).await?

@@ -9,6 +9,7 @@ use eunoe_chat::inventory::Value;
 use eunoe_chat::storage::journal::{Entry, Journal};
 use eunoe_chat::storage::loss::{Loss, Trace};
 use eunoe_chat::storage::naming::details_name;
+use eunoe_chat::storage::value_names::hash;
 use eunoe_chat::storage::version;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{ConversationOf, DeskAction, DeskOf, Operation, Rejection, Reply};
@@ -21,7 +22,6 @@ use crate::notifier::item::update_name;
 use crate::rights::RightsService;
 use crate::rights::attributes::loss_of;
 use crate::rights::reinstate::reinstatement_of;
-use crate::value_names::hash;
 
 /// Number of raises of a version that are proposed together.
 const RAISES: u64 = 256;
@@ -64,12 +64,7 @@ pub(crate) async fn remove_details(chat: &ChatService, journal: Journal<'_>) -> 
         .ask((ConversationOf(id), DeskOf(id)))
         .await?;
     if row.is_none() {
-        // It may be created again, with the same key and its first version.
-        let forget = RecordWrite::delete(losses.name, Expected::Any);
-        return records
-            .write_control(journal.tenant, vec![forget])
-            .await
-            .map(|()| 0);
+        return journal.retire_details(losses).await.map(|()| 0);
     }
     let lost = losses.value.last;
     let Some(last) = lost.values().max().filter(|last| **last >= desk.version) else {

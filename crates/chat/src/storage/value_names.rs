@@ -1,11 +1,12 @@
-//! The hashes by which the [journal](eunoe_chat::storage::journal) names lost values. They are part of the on-disk
+//! The hashes by which the [journal](super::journal) names lost values. They are part of the on-disk
 //! format, and are stored only encrypted.
 
-use eunoe_chat::inventory::Value;
-use eunoe_evidence::merkle::leaf_hash;
+use eunoe_merkle::leaf_hash;
+
+use crate::inventory::Value;
 
 /// Returns the hash of a label, of a field's name or of an attribute's id. A title's name is empty.
-pub(crate) fn hash(value: Value, name: impl AsRef<[u8]>) -> u64 {
+pub fn hash(value: Value, name: impl AsRef<[u8]>) -> u64 {
     let digest = leaf_hash(&[value.name().as_bytes(), &[0], name.as_ref()].concat());
     digest[..8]
         .iter()
