@@ -41,6 +41,11 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .btree_map(".")
         // prost derives neither for a message with a list of messages, and 0.2.0 has both.
         .message_attribute(".eunoe.cluster.v1.Survival", "#[derive(Eq, Hash)]")
+        .message_attribute(".eunoe.accountability.v1.BreachReport", "#[derive(Eq, Hash)]")
+        .message_attribute(
+            ".eunoe.accountability.v1.GetBreachReportResponse",
+            "#[derive(Eq, Hash)]",
+        )
         .codec_path("crate::codec::SizedCodec")
         .extern_path(".google.rpc.Status", "::tonic_types::Status")
         // Skip the derived `Debug`, which could leak content into log output. See lib.rs.

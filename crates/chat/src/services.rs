@@ -95,7 +95,7 @@ impl ChatServices {
         let conversations = connect!(ConversationCache[context] {
             entries: ScanCache::new(limits.cached_conversations),
         });
-        let ledger = connect!(AccessLedger[context, gate, cipher] { buffer: state.ledger });
+        let ledger = connect!(AccessLedger[context, gate, cipher] { buffer: state.ledger, marker: Default::default() });
         let tails = Arc::new(CallLimiter::new(Kind::Tails, limits.tails));
         let transfers = Arc::new(CallLimiter::new(Kind::Transfers, TRANSFERS));
         let retention = connect!(RetentionService[context]);

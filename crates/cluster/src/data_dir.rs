@@ -6,3 +6,5 @@ pub const LOG_DIR: &str = "log";
 pub const STATE_DIR: &str = "state";
 /// The file that has the positions of the scrub.
 pub const SCRUB_FILE: &str = "scrub";
+/// The file that has the boot id of the last process that stored all of its accesses.
+pub const LEDGER_RUN_FILE: &str = "ledger-run";

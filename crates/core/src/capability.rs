@@ -160,6 +160,8 @@ capabilities! {
         ScheduledBackups,
         /// A data group without a quorum can be recovered, and backed up from one replica.
         GroupRecovery,
+        /// The access ledger records its gaps.
+        LedgerGaps,
     }
 }
 

@@ -238,6 +238,11 @@ pub(crate) const REVOKED_TOKENS: u8 = 0xa1;
 /// Control group: the counts of revocations, and the epoch of the latest.
 pub(crate) const REVOCATIONS: u8 = 0xa2;
 
+/// Control group: the processes that may have unstored accesses, by node and boot id.
+pub(crate) const LEDGER_RUN: u8 = 0xa7;
+/// Control group: the periods in which the access ledger may lack entries, by their start.
+pub(crate) const LEDGER_GAP: u8 = 0xa8;
+
 /// Builds a key of `table` from its parts.
 pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {
     let mut key = Vec::with_capacity(1 + parts.iter().map(|part| part.len()).sum::<usize>());

@@ -12,7 +12,6 @@ use eunoe_chat::ledger::AccessLedger;
 use eunoe_chat::retention_rules::RetentionService;
 use eunoe_chat::services::{ChatServices, ServiceState};
 use eunoe_chat::usage::UsageService;
-use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::context::NodeContext;
 use eunoe_rights::accountability::AccountabilityService;
 use eunoe_rights::desk::DeskService;
@@ -44,7 +43,8 @@ pub struct Services {
     /// Recipients, the access ledger, breaches, documents and reports.
     pub accountability: Arc<AccountabilityService>,
     pub(crate) indexer: Arc<Indexer>,
-    ledger: Arc<AccessLedger>,
+    /// The access ledger.
+    pub ledger: Arc<AccessLedger>,
 }
 
 impl Services {
@@ -69,10 +69,5 @@ impl Services {
             indexer: rights.indexer,
             ledger: chat.ledger,
         }
-    }
-
-    /// Stores this node's buffered reads in the access ledger. Do not cancel it unless the node is stopping.
-    pub async fn flush_ledger(&self) -> ApiResult<()> {
-        self.ledger.flush_ledger().await
     }
 }

@@ -45,6 +45,9 @@ struct Arguments {
     /// Run the search workload in every seed, with more steps.
     #[arg(long)]
     searches: bool,
+    /// Also compare a client's reads with the access ledger.
+    #[arg(long)]
+    accesses: bool,
     /// Run the model test of rights instead, without faults.
     #[arg(long)]
     model: bool,
@@ -96,6 +99,7 @@ fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let options = Options {
         searches: arguments.searches,
+        accesses: arguments.accesses,
         safety_ms: arguments.safety_ms,
         keeps_trace: arguments.trace,
         wide: !arguments.narrow,

@@ -2,7 +2,7 @@
 
 use eunoe_cli_common::json::{insert_text, insert_time, object, short, spelling, time_text};
 use eunoe_cli_common::output::{counted, labelled, printable};
-use eunoe_client::accountability_types::{Access, Accessor};
+use eunoe_client::accountability_types::{Access, Accessor, LedgerGap};
 use serde_json::{Map, Value};
 
 /// Formats a reader as the keys `role`, `self`, and `reader` and `pseudonym` if they are known.
@@ -28,6 +28,25 @@ pub fn accessor_text(accessor: &Accessor) -> String {
         text.push_str(&format!(" ({})", accessor.pseudonym));
     }
     printable(&text)
+}
+
+/// Formats a gap of the ledger as JSON.
+pub(crate) fn gap_json(gap: &LedgerGap) -> Value {
+    let mut json = object([("node", Some(gap.node_id).filter(|node| *node > 0).into())]);
+    insert_time(&mut json, "since_ms", gap.since_time.as_ref());
+    insert_time(&mut json, "until_ms", gap.until_time.as_ref());
+    json.into()
+}
+
+/// Describes a gap of the ledger, without a final full stop.
+pub fn gap_text(gap: &LedgerGap) -> String {
+    let (since, until) = (time_text(gap.since_time.as_ref()), gap.until_time.as_ref());
+    let until = until.map_or("now".to_owned(), |until| time_text(Some(until)));
+    let cause = match gap.node_id {
+        0 => "entries were lost".to_owned(),
+        node => format!("node {node} did not store its last entries"),
+    };
+    format!("from {since} to {until} the access ledger has a gap, so its counts are lower bounds: {cause}")
 }
 
 fn kind(access: &Access) -> &'static str {

@@ -140,11 +140,18 @@ struct State {
     swept: u64,
     /// The number of flushes that have started.
     round: u64,
+    /// The time of the oldest unstored access among the queued entries, and among the taken ones.
+    oldest_queued: Option<TimeMs>,
+    oldest_taken: Option<TimeMs>,
     /// When readers became unusual.
     unusual: Vec<TimeMs>,
 }
 
 impl State {
+    fn note_unstored(&mut self, time: TimeMs) {
+        self.oldest_queued = Some(self.oldest_queued.map_or(time, |oldest| oldest.min(time)));
+    }
+
     /// Closes the oldest open entries as long as they are due, and queues their counts.
     fn close(&mut self, max: usize, is_due: impl Fn(&Key) -> bool) {
         let due = self.open.iter().take(max).take_while(|key| is_due(key)).count();
@@ -162,7 +169,7 @@ impl State {
 
 /// A node's unstored reads.
 pub struct Ledger {
-    boot: BootId,
+    pub(super) boot: BootId,
     /// Beyond this many open entries, subscriptions are counted like other reads.
     open_max: usize,
     state: Mutex<State>,
@@ -172,6 +179,8 @@ pub struct Ledger {
     pub(super) turn: tokio::sync::Mutex<()>,
     /// The last finished flush, and whether it stored everything.
     finished: watch::Sender<(u64, bool)>,
+    /// Whether this node's earlier processes are known to be closed or ended.
+    pub(super) is_only_run: watch::Sender<bool>,
     pub(super) counted: Cache<(ReaderId, Kid, u64), ()>,
     pub(super) named: Cache<Kid, ()>,
 }
@@ -185,6 +194,7 @@ impl Ledger {
             wake: Notify::new(),
             turn: tokio::sync::Mutex::new(()),
             finished: watch::Sender::new((0, true)),
+            is_only_run: watch::Sender::new(false),
             counted: Cache::new(PAIRS),
             named: Cache::new(READERS),
         }
@@ -239,6 +249,16 @@ impl Ledger {
                 self.wake.notify_one();
             }
         }
+        if !is_covered {
+            state.note_unstored(now);
+        }
+    }
+
+    /// Returns the time of the oldest access that has no record yet, or `now`.
+    pub(super) fn stored_until(&self, now: TimeMs) -> TimeMs {
+        let state = self.state();
+        let oldest = state.oldest_queued.into_iter().chain(state.oldest_taken);
+        oldest.fold(now, TimeMs::min)
     }
 
     /// Closes some of the entries whose hour has ended.
@@ -290,8 +310,11 @@ impl Ledger {
             queue,
             taken,
             round,
+            oldest_queued,
+            oldest_taken,
             ..
         } = &mut *self.state();
+        *oldest_taken = oldest_queued.take();
         (*taken, *round) = (queue.len(), *round + 1);
         let with_tally = |key: Key| {
             let tally = entries.get_mut(&key)?;
@@ -305,6 +328,9 @@ impl Ledger {
     pub(super) fn finish(&self, results: Vec<((Key, Tally), bool)>, is_complete: bool, hour: u64) {
         let state = &mut *self.state();
         for ((key, taken), is_done) in results {
+            if !is_done {
+                state.note_unstored(taken.first);
+            }
             match state.entries.get_mut(&key) {
                 Some(tally) if is_done => tally.stored = taken.reads,
                 Some(tally) if !tally.is_queued => {
@@ -314,7 +340,7 @@ impl Ledger {
                 Some(_) | None => {}
             }
         }
-        state.taken = 0;
+        (state.taken, state.oldest_taken) = (0, None);
         let is_crowded = state.entries.len() - state.open.len() >= ENTRIES_MAX;
         if is_crowded || std::mem::replace(&mut state.swept, hour) != hour {
             state
@@ -325,9 +351,20 @@ impl Ledger {
     }
 
     /// Like [`flushed`](Self::flushed), and also stores the counts of open entries, as far as the time allows.
+    /// If it succeeds, whatever the node's earlier processes lost is recorded as a gap.
     pub async fn flushed_with_counts(&self) -> bool {
         self.close_some();
-        self.flushed().await
+        let mut is_only_run = self.is_only_run.subscribe();
+        if !*is_only_run.borrow() {
+            self.wake.notify_one();
+        }
+        let is_known = async {
+            matches!(
+                tokio::time::timeout(FLUSH_TIMEOUT, is_only_run.wait_for(|it| *it)).await,
+                Ok(Ok(_))
+            )
+        };
+        tokio::join!(is_known, self.flushed()) == (true, true)
     }
 
     /// Waits for a flush of all reads so far, and returns whether it stored them.
@@ -360,119 +397,5 @@ impl Ledger {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn key(owner: u32, hour: u64) -> Key {
-        let mut kid = Kid([0; 16]);
-        kid.0[..4].copy_from_slice(&owner.to_be_bytes());
-        let visit = Visit {
-            tenant_id: TenantId::new("acme").unwrap(),
-            reader: ReaderId {
-                tenant: Kid([1; 16]),
-                role: Role::Platform,
-                person: None,
-            },
-            country: None,
-            object: Object::Attributes,
-            purpose: "support".into(),
-        };
-        Key {
-            visit: Arc::new(visit),
-            owner: kid,
-            hour,
-        }
-    }
-
-    fn flush(ledger: &Ledger, succeeds: bool, hour: u64) -> Vec<Tally> {
-        let taken = ledger.take();
-        let tallies = taken.iter().map(|(_, tally)| tally.clone()).collect();
-        ledger.finish(
-            taken.into_iter().map(|it| (it, succeeds)).collect(),
-            succeeds,
-            hour,
-        );
-        tallies
-    }
-
-    #[test]
-    fn reads_survive_a_failed_flush_and_one_that_they_overlap() {
-        let ledger = Ledger::new(BootId::default(), 2);
-        ledger.note(key(1, 0), TimeMs(5), &[]);
-        flush(&ledger, false, 0);
-        assert!(!ledger.is_stored(&key(1, 0)));
-        let taken = ledger.take();
-        ledger.note(key(1, 0), TimeMs(9), &[]);
-        ledger.finish(taken.into_iter().map(|it| (it, true)).collect(), true, 1);
-        let [tally] = &flush(&ledger, true, 1)[..] else {
-            panic!("one entry is left");
-        };
-        assert_eq!((tally.reads, tally.first, tally.last), (2, TimeMs(5), TimeMs(9)));
-        assert_eq!(ledger.pending(), 0);
-    }
-
-    #[test]
-    fn a_forgotten_entry_starts_a_record_of_its_own() {
-        let ledger = Ledger::new(BootId::default(), 2);
-        ledger.note(key(1, 0), TimeMs(5), &[]);
-        let first = flush(&ledger, true, 1).remove(0);
-        ledger.note(key(1, 0), TimeMs(6), &[]);
-        let second = flush(&ledger, true, 1).remove(0);
-        assert_eq!(second.reads, 1);
-        assert_ne!(first.suffix, second.suffix);
-    }
-
-    /// Returns the reads of each entry that a flush writes, and whether it is open.
-    fn written(ledger: &Ledger, hour: u64) -> Vec<(u64, bool)> {
-        ledger.close_ended(hour);
-        flush(ledger, true, hour)
-            .iter()
-            .map(|it| (it.reads, it.is_open))
-            .collect()
-    }
-
-    #[test]
-    fn a_subscription_is_written_at_its_first_read_and_after_the_hour() {
-        let ledger = Ledger::new(BootId::default(), 2);
-        ledger.note_delivery(key(1, 0), TimeMs(5), &[]);
-        flush(&ledger, false, 0);
-        assert_eq!(written(&ledger, 0), [(1, true)]);
-        ledger.note_delivery(key(1, 0), TimeMs(6), &[]);
-        ledger.note(key(1, 0), TimeMs(7), &[]);
-        assert_eq!(written(&ledger, 0), []);
-        // The clock went back, so the record does not cover this read.
-        ledger.note_delivery(key(1, 0), TimeMs(4), &[]);
-        assert_eq!(written(&ledger, 0), [(4, true)]);
-        assert_eq!(flush(&ledger, true, 1).len(), 0, "the sweep keeps an open entry");
-        assert_eq!(written(&ledger, 1), [(4, false)]);
-    }
-
-    #[test]
-    fn a_read_after_the_close_opens_the_entry_again() {
-        let ledger = Ledger::new(BootId::default(), 2);
-        ledger.note_delivery(key(1, 0), TimeMs(5), &[]);
-        assert!(!ledger.close_some());
-        assert_eq!(written(&ledger, 0), [(1, false)]);
-        ledger.note_delivery(key(1, 0), TimeMs(6), &[]);
-        assert_eq!(written(&ledger, 0), [(2, true)]);
-    }
-
-    #[test]
-    fn beyond_the_limit_of_open_entries_every_read_is_written() {
-        let ledger = Ledger::new(BootId::default(), 2);
-        for expected in [&[(1, true), (1, true), (1, false)][..], &[(2, false)]] {
-            (0..3).for_each(|owner| ledger.note_delivery(key(owner, 0), TimeMs(5), &[]));
-            assert_eq!(written(&ledger, 0), expected);
-        }
-    }
-
-    #[test]
-    fn the_buffer_is_full_until_its_entries_are_stored() {
-        let ledger = Ledger::new(BootId::default(), 2);
-        (0..65_536).for_each(|owner| ledger.note(key(owner, 0), TimeMs(1), &[]));
-        flush(&ledger, false, 0);
-        assert!(ledger.is_full());
-        assert_eq!(flush(&ledger, true, 0).len(), 65_536);
-        assert!(!ledger.is_full());
-    }
-}
+#[path = "buffer_test.rs"]
+mod tests;

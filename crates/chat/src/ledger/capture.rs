@@ -13,7 +13,7 @@ use crate::gate::permitted_read::PermittedRead;
 use crate::storage::cache::CachedConversation;
 use crate::storage::encrypted::{EncryptedPage, EncryptedView, SectionKind};
 
-fn unavailable() -> ApiError {
+pub(super) fn unavailable() -> ApiError {
     let message = "the access ledger cannot be written, so nothing is served; try again";
     ApiError::unavailable("LEDGER_UNAVAILABLE", message)
 }
@@ -34,6 +34,7 @@ impl AccessLedger {
             return Ok(None);
         }
         self.require_space().await?;
+        self.require_mark().await?;
         let person = match caller.name.as_deref().filter(|_| caller.role != Role::Recipient) {
             Some(name) => self.reader_key(&tenant, caller.role, name).await?,
             None => None,
@@ -81,7 +82,7 @@ impl AccessLedger {
         owners: impl IntoIterator<Item = Kid>,
         stored_for: &[String],
     ) {
-        let now = self.context.groups.clock().date_or_own();
+        let now = self.now();
         for owner in owners {
             let (visit, hour) = (Arc::clone(visit), now.0 / HOUR_MS);
             self.buffer.note(Key { visit, owner, hour }, now, stored_for);
@@ -91,7 +92,7 @@ impl AccessLedger {
     /// Like [`note_reads`](Self::note_reads), but returns only once the ledger has the reads. Each visit is
     /// for data that is stored for its own purpose, or for all if it has none.
     pub async fn store_reads(&self, reads: &[(Arc<Visit>, Vec<Kid>)]) -> ApiResult<()> {
-        let (now, ledger) = (self.context.groups.clock().date_or_own(), &self.buffer);
+        let (now, ledger) = (self.now(), &self.buffer);
         let mut keys = Vec::new();
         for (visit, owners) in reads {
             let stored_for = Vec::from_iter(Some(visit.purpose.clone()).filter(|name| !name.is_empty()));
@@ -149,7 +150,7 @@ impl AccessLedger {
         page: &EncryptedPage,
     ) -> ApiResult<()> {
         let Some(visit) = visit else { return Ok(()) };
-        let now = self.context.groups.clock().date_or_own();
+        let now = self.now();
         for owner in self.owners(cached, served_keys(page))? {
             let (visit, hour) = (Arc::clone(visit), now.0 / HOUR_MS);
             self.buffer

@@ -141,6 +141,11 @@ impl AccessLedger {
         if !is_erasure {
             self.require_space().await?;
         }
+        if let Err(error) = self.require_mark().await
+            && (!is_erasure || error.fault.is_some())
+        {
+            return Err(error);
+        }
         let person = match self.caller_key(&tenant, caller).await {
             Err(error) if is_erasure && error.fault.is_none() => None,
             person => person?,

@@ -2,19 +2,20 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::node_error::NodeError;
 use eunoe_core::control::{self, KeyState};
 use eunoe_core::record::{Expected, RecordWrite};
-use eunoe_types::{Bucket, Fault, GroupId, Kid, NodeId, TenantId};
+use eunoe_types::{Bucket, Fault, GroupId, Kid, TenantId};
 use futures::future::{FutureExt as _, join_all};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use tokio::time::Instant;
 
 use super::buffer::{FLUSH_TIMEOUT, HOUR_MS, Key, Tally};
-use super::{AccessLedger, entry};
+use super::{AccessLedger, Flushed, entry};
 
 /// Interval between flushes. Together with [`SPREAD`], it bounds the accesses that a crash can lose.
 const INTERVAL: Duration = Duration::from_secs(4);
@@ -41,9 +42,11 @@ pub(crate) fn run(ledger: &Arc<AccessLedger>) -> impl Future<Output = Result<(),
                 return Ok(());
             };
             buffer.close_ended(ledger.hour());
-            let flushed = ledger.flush_over(SPREAD).await;
+            // A node that stops must not wait for a proposal.
+            let update = stopping.run_until_cancelled(Box::pin(ledger.update_runs()));
+            let (flushed, updated) = tokio::join!(ledger.flush_over(SPREAD), update);
             drop(ledger);
-            if let Err(error) = flushed {
+            if let Err(error) = flushed.and(updated.unwrap_or(Ok(()))) {
                 tracing::warn!(
                     reason = error.reason,
                     "failed to store the access ledger; retrying"
@@ -82,7 +85,7 @@ impl AccessLedger {
     }
 
     fn hour(&self) -> u64 {
-        self.context.groups.clock().date_or_own().0 / HOUR_MS
+        self.now().0 / HOUR_MS
     }
 
     /// Flushes in slices that are spread over a time, until someone waits.
@@ -133,6 +136,9 @@ impl AccessLedger {
                 Err(error) => failure = Some(error),
             }
         }
+        self.marker
+            .has_flushed
+            .fetch_or(!taken.is_empty(), Ordering::Relaxed);
         // The profiles are estimates, so they are not tried again.
         let profiled = self.update_profiles(&new).await;
         ledger.finish(
@@ -181,8 +187,8 @@ impl AccessLedger {
         self.context.keys.bucket(&tenant, Bucket { class, day }).await
     }
 
-    /// Makes every node store its reads, and then applies them here. Returns the nodes that did not confirm.
-    pub async fn flush_all_ledgers(&self) -> ApiResult<Vec<NodeId>> {
+    /// Makes every node store its reads, and then applies them here. Returns what may still be missing.
+    pub async fn flush_all_ledgers(&self) -> ApiResult<Flushed> {
         let control = self.context.groups.control();
         let (mut nodes, recovery_holders) = control.with_view(|view| {
             Ok::<_, Fault>((control::admitted(view)?, control::recovery_holders(view)?))
@@ -197,6 +203,6 @@ impl AccessLedger {
         });
         let unconfirmed = join_all(flushes).await.into_iter().flatten().collect();
         self.context.barrier_of_all().await?;
-        Ok::<_, ApiError>(unconfirmed)
+        Ok(control.with_view(|view| Flushed::read(view, unconfirmed))??)
     }
 }

@@ -8,6 +8,7 @@ pub mod flush;
 mod list;
 pub mod names;
 pub mod profile;
+pub(crate) mod run;
 
 use std::sync::Arc;
 
@@ -15,6 +16,7 @@ use crate::call::CallContext;
 use crate::cipher::Cipher;
 use crate::gate::PolicyGate;
 use buffer::Ledger;
+pub use run::Flushed;
 
 /// Counts the reads and changes of each person's data, and stores the counts.
 pub struct AccessLedger {
@@ -22,4 +24,12 @@ pub struct AccessLedger {
     pub(crate) gate: Arc<PolicyGate>,
     pub(crate) cipher: Arc<Cipher>,
     pub(crate) buffer: Arc<Ledger>,
+    pub(crate) marker: run::Marker,
+}
+
+impl AccessLedger {
+    /// The time that an access gets now.
+    pub fn now(&self) -> eunoe_types::TimeMs {
+        self.context.groups.clock().date_or_own()
+    }
 }

@@ -55,6 +55,9 @@ pub(crate) async fn run(global: &Global, arguments: ExportArgs) -> Result<(), Fa
         received = Box::pin(async { writer.receive(&tenant_client(global).await?, request).await }) => received?,
         () = stop_signals.next() => return Err(interrupted()),
     }
+    for gap in writer.access_gaps() {
+        output::warn(global.output, &eunoe_views::accesses::gap_text(gap));
+    }
     let (_, counts) = writer.finish()?;
     super::coverage::warn_if_none(global.output, Some(counts.conversations));
     if counts.accesses_unconfirmed {

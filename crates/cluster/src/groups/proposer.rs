@@ -1,6 +1,8 @@
 //! Which commands a group's leader accepts from other nodes.
 
-use eunoe_core::control::{Command, EgressCommand, KeyCommand, ReplicaCommand, RevocationCommand};
+use eunoe_core::control::{
+    Command, EgressCommand, KeyCommand, LedgerCommand, ReplicaCommand, RevocationCommand,
+};
 use eunoe_core::data::{self, Operation};
 use eunoe_types::NodeId;
 
@@ -75,6 +77,7 @@ fn required_sender(command: &Command<'_>) -> Option<NodeId> {
             | ReplicaCommand::PhaseEnded(report)
             | ReplicaCommand::Unpurged(report, _),
         ) => Some(report.node),
+        Command::Ledger(LedgerCommand::Mark(run, _) | LedgerCommand::Close(run)) => Some(run.node),
         Command::GrantRoot { process, .. } => Some(process.node),
         _ => None,
     }

@@ -145,7 +145,10 @@ pub(crate) async fn affected(visit: &Visit) -> Result<Markup, Problem> {
         ..Default::default()
     };
     let mut page = ask(client.list_affected(request.clone())).await?;
-    let unconfirmed = std::mem::take(&mut page.unconfirmed_nodes);
+    let (unconfirmed, gaps) = (
+        std::mem::take(&mut page.unconfirmed_nodes),
+        std::mem::take(&mut page.gaps),
+    );
     while page.people.is_empty() && !page.next_page_token.is_empty() {
         request.page_token = page.next_page_token;
         page = ask(client.list_affected(request.clone())).await?;
@@ -168,6 +171,7 @@ pub(crate) async fn affected(visit: &Visit) -> Result<Markup, Problem> {
         "People affected",
         html! {
             @if !unconfirmed.is_empty() { p.notice.warn { "The latest reads may be missing, because these nodes did not respond: " (ids(&unconfirmed)) "." } }
+            @for gap in &gaps { p.notice.warn { "People may be missing: " (eunoe_views::accesses::gap_text(gap)) "." } }
             (table(&["Person", "Their data was"], rows, if_empty))
             p.actions {
                 a.button href={ "breach?id=" (id) } { "Back" }

@@ -81,8 +81,10 @@ async fn reads(l: Language, client: &Client, subject: &str) -> Result<Markup, Pr
         ..Default::default()
     };
     let (mut newest, mut count, mut is_unconfirmed) = (VecDeque::new(), 0, false);
+    let mut gaps = Vec::new();
     for _ in 0..PAGES_MAX {
         let page = ask(client.list_accesses(request.clone())).await?;
+        gaps.extend(page.gaps);
         (count, is_unconfirmed) = (
             count + page.accesses.len(),
             is_unconfirmed || !page.unconfirmed_nodes.is_empty(),
@@ -100,6 +102,7 @@ async fn reads(l: Language, client: &Client, subject: &str) -> Result<Markup, Pr
         (table(&[l.text("when"), l.text("what"), l.text("by")], newest.iter().map(|access| read(l, access)), l.text("no_reads")))
         @if count > READS_MAX { p.soft { (l.text("more_reads")) } }
         @if is_unconfirmed { p.soft { (l.text("reads_missing")) } }
+        @for gap in &gaps { p.soft { (l.gap(gap)) } }
     })
 }
 

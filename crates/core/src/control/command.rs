@@ -12,6 +12,7 @@ use super::erasure::command::{CANCEL, CANCEL_WITH_NEWEST_TENANT, CancelErasure, 
 use super::erasure::epoch_command::{Decommission, EpochChunk, ShareEpoch, StartEpoch, SwitchEpoch};
 use super::erasure::purge::AttestPurged;
 use super::keys::command::{NewKey, Page};
+use super::ledger::command::LedgerCommand;
 use super::membership::addresses::AddressCommand;
 use super::membership::approval::NodeApproval;
 use super::membership::removal::RemovalCommand;
@@ -178,6 +179,8 @@ pub enum Command<'a> {
     Rights(RightsCommand),
     /// Changes which nodes store the data groups.
     Replicas(ReplicaCommand),
+    /// Records what the access ledger may lack.
+    Ledger(LedgerCommand),
 }
 
 /// The command that bootstraps a realm.
@@ -290,6 +293,7 @@ impl<'a> Command<'a> {
             Self::ApproveNode(payload) => payload.encode(e.u8(79)),
             Self::Rights(payload) => payload.encode(e.u8(100)),
             Self::Replicas(payload) => payload.encode(e.u8(120)),
+            Self::Ledger(payload) => payload.encode(e.u8(130)),
         }
         e.finish()
     }
@@ -357,6 +361,7 @@ impl<'a> Command<'a> {
             110 => Self::Revocation(RevocationCommand::decode(&mut d)?),
             100 => Self::Rights(RightsCommand::decode(&mut d)?),
             120 => Self::Replicas(ReplicaCommand::decode(&mut d)?),
+            130 => Self::Ledger(LedgerCommand::decode(&mut d)?),
             tag => Self::decode_residency(tag, &mut d)?,
         };
         d.finish()?;

@@ -16,7 +16,7 @@ use super::reply::Reply;
 use super::residency::apply::{distance_limit, documents, egress, entries, latency, suspension};
 use super::transparency::apply::log_key;
 use super::version::raise;
-use super::{RightsAction, RightsCommand, replicas, retention, rights};
+use super::{RightsAction, RightsCommand, ledger, replicas, retention, rights};
 use crate::record::Collection;
 use crate::{Applied, Effect, Machine, Txn};
 
@@ -84,6 +84,7 @@ impl Machine for ControlMachine {
             Command::ApproveNode(payload) => approval::record_approval(txn, payload)?,
             Command::Rights(payload) => rights::apply::apply(txn, at, payload)?,
             Command::Replicas(change) => replicas::apply::apply(txn, change)?,
+            Command::Ledger(change) => ledger::apply::apply(txn, *change)?,
         };
         Ok(Applied {
             effects: if answer.is_ok() { effects } else { Vec::new() },
@@ -107,6 +108,9 @@ fn effects_of(txn: &Txn<'_>, command: &Command<'_>) -> Result<Vec<Effect>, Fault
             .all(|write| write.name.collection == Collection::Status)
     {
         return Ok(vec![Effect::StatusesChanged]);
+    }
+    if let Command::Ledger(_) = command {
+        return Ok(Vec::new());
     }
     if let Command::CreateKeys { keys, .. } = command {
         return Ok(vec![Effect::KeysChanged(

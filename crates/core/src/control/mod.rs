@@ -17,6 +17,7 @@ pub(crate) mod fuzzing;
 mod genesis;
 mod invariant;
 mod keys;
+mod ledger;
 mod machine;
 mod membership;
 mod query;
@@ -67,6 +68,8 @@ pub use erasure::query::{
 pub use erasure::row::{EpochRow, ErasureRow, ErasureState, PendingEpoch, PendingRow, ReinstatedRow, Stage};
 pub(crate) use invariant::check_row;
 pub use keys::command::{NewKey, NewRow, Page};
+pub use ledger::command::LedgerCommand;
+pub use ledger::gap::{Gap, LEDGER_GAPS_MAX, Run, ledger_gaps, open_runs};
 pub use machine::ControlMachine;
 pub use membership::addresses::{AddressCommand, Addresses, ReportAddresses, SetAddresses};
 pub use membership::approval::{NodeApproval, approvers, certificate_approvers};

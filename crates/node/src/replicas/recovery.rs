@@ -7,7 +7,9 @@ use eunoe_cluster::backup::{Backups, SavedPart};
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::groups::{Groups, RemoteError};
 use eunoe_core::Capability;
-use eunoe_core::control::{self, GroupPhase, GroupReplicas, NodeSet, RecoverySource, ReplicaCommand};
+use eunoe_core::control::{
+    self, Command, GroupPhase, GroupReplicas, LedgerCommand, NodeSet, RecoverySource, ReplicaCommand,
+};
 use eunoe_raft::LogEnd;
 use eunoe_types::{ErrorCode, GroupId, NodeId, Retry};
 
@@ -119,6 +121,12 @@ pub async fn recover(shared: &NodeContext, backups: Option<&Backups>, request: &
     if !request.accepts_loss {
         return Ok(Stage::Planned(plan));
     }
+    // The replica may be behind by any time, but it is only used if it has more than the backup set.
+    let saved = plan.backup.as_ref().map(|part| part.saved).unwrap_or_default();
+    let loss = LedgerCommand::loss_after(saved, groups.clock().start_of_wait());
+    groups
+        .propose_control(Command::Ledger(loss).encode().into())
+        .await?;
     let (group, version) = (id, nodes.version);
     propose(
         &groups,

@@ -34,13 +34,9 @@ impl AccountabilityService {
         self.gate.policy_of(subject.tenant)?;
         let mut response = ListAccessesResponse::default();
         if request.page_token.is_empty() {
-            response.unconfirmed_nodes = self
-                .ledger
-                .flush_all_ledgers()
-                .await?
-                .iter()
-                .map(|node| node.0)
-                .collect();
+            let flushed = self.ledger.flush_all_ledgers().await?;
+            response.unconfirmed_nodes = flushed.unconfirmed_ids();
+            response.gaps = flushed.gaps(self.rights.ledger_start(subject.tenant)?, None);
         } else {
             self.context.barrier_of_all().await?;
         }

@@ -20,7 +20,7 @@ use eunoe_custody::{
 };
 use eunoe_raft::Node;
 use eunoe_store::{RocksState, StateEngine as _};
-use eunoe_types::{BootId, Fault, GroupId, LogPosition, NodeId, limits};
+use eunoe_types::{BootId, Fault, GroupId, LogPosition, NodeId, TimeMs, limits};
 use eunoe_vault::Slot;
 
 use super::{RestoreError, Vault};
@@ -113,6 +113,11 @@ impl OfflineControl {
         };
         self.propose(&Command::StartIncarnation(command).encode())?;
         self.purge_again()
+    }
+
+    /// Records that the access ledger lacks what was stored after the data was saved.
+    pub(super) fn record_ledger_gap(&mut self, saved: TimeMs) -> Result<(), RestoreError> {
+        self.propose(&Command::Ledger(control::LedgerCommand::loss_after(saved, env::now())).encode())
     }
 
     /// Creates the replica table, if the data's groups were split or other nodes will load them from `source`.

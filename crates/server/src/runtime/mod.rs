@@ -6,6 +6,7 @@ pub(crate) mod disk;
 mod errors;
 pub mod fsck;
 mod gauges;
+mod ledger_run;
 mod network;
 mod removed;
 mod services;
@@ -254,7 +255,8 @@ async fn lifecycle(
     }
     stop_clients.cancel();
     // A call that uses up the grace period must leave time for the access ledger.
-    let _served_or_late = tokio::time::timeout(GRACE + services::LAST_FLUSH, &mut serving).await;
+    let limit = GRACE + ledger_run::LAST_FLUSH + ledger_run::LAST_PROPOSAL;
+    let _served_or_late = tokio::time::timeout(limit, &mut serving).await;
     Ok(ExitReason::Requested)
 }
 

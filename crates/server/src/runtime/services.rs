@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use eunoe_chat::gate::PolicyGate;
 use eunoe_cluster::backup::{Backups, comparison, key_export, schedule};
@@ -41,6 +41,7 @@ use tonic::service::Routes;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
+use super::ledger_run;
 use super::network::NetworkStack;
 use crate::grpc::{self, Accountability, Audits, Chat, Cluster, Desk, Erasures, Gate, Policies, Rights};
 use crate::peer::PeerServer;
@@ -53,9 +54,6 @@ use crate::transparency::log::{self, TransparencyLog};
 use crate::transparency::publisher;
 use crate::web::web_server;
 use crate::{admin, reload};
-
-/// How long a stopping node tries to store its last reads.
-pub(super) const LAST_FLUSH: Duration = Duration::from_secs(2);
 
 type Service = BoxFuture<'static, Result<(), NodeError>>;
 
@@ -157,17 +155,12 @@ pub(super) async fn clients(
     shared.spawn(readiness::watch(Arc::clone(shared)));
     shared.spawn(load::sample(Arc::clone(shared), log.clone()));
     let services = core.services(stop.clone())?;
+    ledger_run::close_earlier(shared, &services.ledger);
     let stores = (log, transparency_log, backups.clone());
     let served = client_service(core, services.clone(), network, stores, stop).await?;
     let service = async move {
         served.await?;
-        if !matches!(
-            tokio::time::timeout(LAST_FLUSH, services.flush_ledger()).await,
-            Ok(Ok(()))
-        ) {
-            tracing::warn!("the last reads could not be stored in the access ledger");
-        }
-        Ok(())
+        ledger_run::finish(shared, &services.ledger).await
     };
     let content = async {
         let Some(unsealed) = stop.run_until_cancelled(core.unseal()).await else {

@@ -177,6 +177,8 @@ events! {
     Reopened "a message in a reopened conversation";
     /// An erased conversation was missing from an inbox or a search.
     ErasedFromDesk "an erased conversation left out of an inbox or a search";
+    /// A served read has no entry in the access ledger.
+    ReadInGap "a read without an entry";
     /// A search with the index returned what a scan does.
     SearchCompared "a search that equals a scan";
     /// A node's search index had hashes of a person's words.
@@ -245,6 +247,8 @@ impl Coverage {
             .iter()
             .copied()
             .filter(|event| self.times(*event) == 0 && (*event >= Event::MoveRequested) == moves)
+            // Only runs with the access workload have it.
+            .filter(|event| *event != Event::ReadInGap)
             .filter(|event| splits || *event != Event::SplitRequested)
             .collect()
     }

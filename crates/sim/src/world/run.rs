@@ -58,6 +58,8 @@ pub struct Options {
     pub wide: bool,
     /// Whether every seed has the search workload, with more steps.
     pub searches: bool,
+    /// Whether a client reads all the time, and its reads are compared with the access ledger.
+    pub accesses: bool,
     /// Whether nodes reach every data group through their peers, on streams that break.
     pub remote: bool,
     /// Whether the cluster has up to seven nodes, among which the data groups move.
@@ -81,6 +83,7 @@ impl Default for Options {
             remote: eunoe_cluster::env::TestSwitches::read(true).remote_groups,
             wide: true,
             searches: false,
+            accesses: false,
             moves: false,
             splits: false,
             #[cfg(feature = "sabotage")]
@@ -217,6 +220,10 @@ impl World {
             return self.report(vec![violation]);
         }
         let stop = self.start_clients();
+        let accesses = options.accesses.then(|| {
+            let seed = self.random.random();
+            self.start_access_client(seed, &stop)
+        });
         let end = self.now + options.safety_ms * MS;
         self.plan.start(self.now);
         while self.now < end {
@@ -234,6 +241,11 @@ impl World {
             return self.report(violations);
         }
         self.check_after_healing(&mut violations);
+        violations.extend(
+            accesses
+                .into_iter()
+                .flat_map(|client| self.check_accesses(client)),
+        );
         self.report(violations)
     }
 

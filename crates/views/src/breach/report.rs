@@ -6,6 +6,7 @@ use eunoe_client::accountability_types::{Breach, BreachChanges, BreachReport, Br
 use serde_json::Value;
 
 use super::{Revocation, breach_json};
+use crate::accesses::gap_json;
 use crate::page::destination::Report;
 use crate::page::outline::Outline;
 use crate::page::wording::{controller_facts, date, date_or, declared, listed, or_else};
@@ -30,6 +31,7 @@ impl Report for BreachReport {
             ("special_categories", self.special_categories.into()),
             ("purposes", self.purposes.clone().into()),
             ("countries", self.countries.clone().into()),
+            ("gaps", self.gaps.iter().map(gap_json).collect()),
             ("limitations", self.limitations.clone().into()),
             ("authority_draft", self.authority_draft.clone().into()),
             ("people_draft", self.people_draft.clone().into()),
@@ -166,17 +168,18 @@ fn nature(outline: &mut Outline, report: &BreachReport, breach: &Breach) {
         0 => listed(names),
         _ => declared(&names.join(", ")),
     };
+    let figure = |count: u64| format!("{}{count}", if report.gaps.is_empty() { "" } else { "at least " });
     outline.facts([
         ("What was compromised", or_else(&report.summary, UNRECORDED)),
         ("Description", or_else(&breach.description, UNRECORDED)),
         ("Start", date_or(breach.since_time, UNRECORDED)),
         ("End", date_or(breach.until_time, "not recorded as ended")),
-        ("Number of data subjects", report.subjects.to_string()),
+        ("Number of data subjects", figure(report.subjects)),
         (
             "Categories of data subjects",
             categories(&report.subject_categories),
         ),
-        ("Number of records", report.records.to_string()),
+        ("Number of records", figure(report.records)),
         ("Categories of personal data", categories(&report.data_categories)),
         ("Special categories of data", special.to_owned()),
         ("Purposes", listed(&report.purposes)),

@@ -6,7 +6,7 @@
 
 use eunoe_cli_common::encoding::hex;
 use eunoe_cli_common::json::short;
-use eunoe_client::accountability_types::{Access, AccessKind, Accessor};
+use eunoe_client::accountability_types::{Access, AccessKind, Accessor, LedgerGap};
 use eunoe_client::types::part::Content;
 use eunoe_client::types::{
     Attachment, Attribute, AutomatedDecision, Case, CaseKind, CaseOutcome, ConsentMethod, ContentState,
@@ -60,8 +60,13 @@ pub(super) fn header(header: &ExportHeader) -> Value {
         facts: processing,
         status: current,
         left_out,
+        access_gaps,
     } = header;
+    let gap = |gap: &LedgerGap| {
+        present(json!({"since": format_time(gap.since_time), "until": format_time(gap.until_time)}))
+    };
     present(json!({
+        "access_gaps": (!access_gaps.is_empty()).then(|| Value::from_iter(access_gaps.iter().map(gap))),
         "subject": subject,
         "portable": portable,
         "left_out": left_out,

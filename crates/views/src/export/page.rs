@@ -187,6 +187,7 @@ fn omissions(l: Language, header: &ExportHeader, counts: &ExportSummary) -> Mark
             }
             li { (l.with("omitted", &[html! { (counts.omitted_parts) }])) }
             @if counts.accesses_unconfirmed { li { (l.text("reads_missing")) } }
+            @for gap in &header.access_gaps { li { (l.gap(gap)) } }
             li { (l.text("others_numbered")) }
             li { (l.text("erased_missing")) }
             li { (l.text("other_systems_copy")) }

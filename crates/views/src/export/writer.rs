@@ -177,6 +177,11 @@ impl<S: Store> Writer<S> {
         self.show(Section::Uploads, &records::upload(self.language, &upload.file))
     }
 
+    /// The gaps of the access ledger that the export names.
+    pub fn access_gaps(&self) -> &[eunoe_client::accountability_types::LedgerGap] {
+        self.header.as_ref().map_or(&[], |header| &header.access_gaps)
+    }
+
     fn summary(&mut self, summary: ExportSummary) -> io::Result<()> {
         self.has_summary = true;
         self.counts.attachments = self.attachments.count();

@@ -67,6 +67,17 @@ impl Language {
         }
     }
 
+    /// Describes a gap of the access ledger to a person.
+    pub fn gap(self, gap: &eunoe_client::accountability_types::LedgerGap) -> Markup {
+        match gap.until_time {
+            Some(_) => self.with(
+                "reads_gap",
+                &[self.time(gap.since_time), self.time(gap.until_time)],
+            ),
+            None => self.with("reads_open_gap", &[self.time(gap.since_time)]),
+        }
+    }
+
     /// Formats a time to the minute, or nothing if it is not set.
     pub fn time(self, time: Option<Timestamp>) -> Markup {
         self.formatted("date", time)

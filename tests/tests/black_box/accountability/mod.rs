@@ -2,6 +2,7 @@
 
 mod breach_totals;
 mod breaches;
+mod gaps;
 mod ledger;
 mod outbox;
 mod page_tokens;

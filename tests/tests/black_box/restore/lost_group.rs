@@ -209,6 +209,24 @@ async fn a_chosen_backup_ends_open_tails_and_its_erasures_are_purged_again() {
     until_purged(&client, &erasure.id).await;
 }
 
+async fn remove_values(shop: &Tenant<'_>, platform: &Client, n: usize) {
+    for change in [
+        "redact --seq 2 --reason sensitive",
+        "subject rectify --seq 3 --text right",
+        "conversation update --unlabel deleted --field phone=",
+        "conversation remove emil",
+    ] {
+        shop.run(&format!("{change} --ref c{n}")).await;
+    }
+    let retitle = UpdateConversationRequest {
+        conversation: Some(input::by_ref(format!("c{n}"))),
+        purpose: PURPOSE.into(),
+        title: Some("new".into()),
+        ..Default::default()
+    };
+    platform.update_conversation(retitle).await.unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn importing_a_file_again_after_a_recovery_undoes_no_erasure_and_no_removal() {
     const CHATS: usize = 16;
@@ -232,21 +250,7 @@ async fn importing_a_file_again_after_a_recovery_undoes_no_erasure_and_no_remova
     shop.run(&import).await;
     let platform = world.cluster.client("shop").await;
     for n in 1..=CHATS {
-        for change in [
-            "redact --seq 2 --reason sensitive",
-            "subject rectify --seq 3 --text right",
-            "conversation update --unlabel deleted --field phone=",
-            "conversation remove emil",
-        ] {
-            shop.run(&format!("{change} --ref c{n}")).await;
-        }
-        let retitle = UpdateConversationRequest {
-            conversation: Some(input::by_ref(format!("c{n}"))),
-            purpose: PURPOSE.into(),
-            title: Some("new".into()),
-            ..Default::default()
-        };
-        platform.update_conversation(retitle).await.unwrap();
+        remove_values(&shop, &platform, n).await;
     }
     shop.run("subject erase v0").await;
     world.cluster.kill(4).await;
@@ -280,6 +284,8 @@ async fn importing_a_file_again_after_a_recovery_undoes_no_erasure_and_no_remova
             "{shown}"
         );
     }
+    let warnings = shop.output("subject accesses v1").await.stderr;
+    assert!(String::from_utf8_lossy(&warnings).contains("lower bounds: entries were lost"));
     // A new file needs no list.
     shop.run(&format!("import {}", shop.write("new.jsonl", &chat(99))))
         .await;

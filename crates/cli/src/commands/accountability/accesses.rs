@@ -38,6 +38,9 @@ pub(crate) async fn run(global: &Global, command: AccessCommand) -> Result<(), F
                 format!("recent reads may be missing: nodes {nodes} did not confirm storing theirs");
             output::warn(global.output, &message);
         }
+        for gap in &page.gaps {
+            output::warn(global.output, &eunoe_views::accesses::gap_text(gap));
+        }
         for access in &page.accesses {
             output::result(global.output, &access_json(access).into(), || access_text(access))?;
         }

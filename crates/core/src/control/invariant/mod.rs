@@ -23,7 +23,7 @@ use super::residency::placement;
 use super::retention::passed_of;
 use super::row::{GenesisRow, NodeRow, frontier_key, version_key};
 use super::transparency::log_key::LogKeyRow;
-use super::{EpochRow, ReinstatedRow, ReplicaTable, SuspensionRow};
+use super::{EpochRow, Gap, ReinstatedRow, ReplicaTable, Run, SuspensionRow};
 use crate::invariant::Invariant as Rule;
 use crate::invariant::checks::{Pass, Unchecked, part, related_row, row_exists};
 use crate::{CLUSTER_VERSION, Capability, StateView, table};
@@ -96,6 +96,8 @@ pub(crate) fn check_row(
         table::RECORD..=table::LOGGED => rights::check_row(pass, view, key, value)?,
         // Encrypted pages cannot be checked. The other tables have empty or unstructured values.
         table::PAGE | table::SEAL | table::DOCUMENT | table::SINK | table::CLAIMS | table::TRANSFER => {}
+        table::LEDGER_RUN => drop(Run::of_row(key, value)?),
+        table::LEDGER_GAP => drop(Gap::of_row(key, value)?),
         _ => check_epoch_row(pass, view, key, value)?,
     }
     // Only staged pages can exist before genesis.

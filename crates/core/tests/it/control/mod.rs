@@ -7,6 +7,7 @@ mod erasure;
 pub(crate) mod generate;
 pub(crate) mod group;
 mod key_creation;
+mod ledger_gaps;
 mod log_keys;
 mod malformed;
 mod membership;

@@ -11,6 +11,7 @@ pub(crate) mod data_commands;
 mod data_rows;
 mod desk;
 mod egress;
+mod ledger_gaps;
 mod purge_rounds;
 mod removal;
 mod replicas;

@@ -161,8 +161,9 @@ pub(super) fn for_authority(report: &BreachReport, breach: &Breach) -> String {
             date(stored_time(breach.aware_time))
         ),
         format!(
-            "2. People and data concerned\nApproximate number: {} and {}.\nCategories of people: {people}.\n\
+            "2. People and data concerned\nApproximate number: {}{} and {}.\nCategories of people: {people}.\n\
              Categories of data: {data}.\n{}{}",
+            if report.gaps.is_empty() { "" } else { "at least " },
             count(report.subjects, "person", "people"),
             count(report.records, "record", "records"),
             report.changes.map(changes).unwrap_or_default(),

@@ -200,8 +200,10 @@ impl AccountabilityService {
             }
             Some(BreachScope::Storage) => return Ok(response),
             _ if request.page_token.is_empty() => {
-                let unconfirmed = self.ledger.flush_all_ledgers().await?;
-                response.unconfirmed_nodes = unconfirmed.iter().map(|node| node.0).collect();
+                let flushed = self.ledger.flush_all_ledgers().await?;
+                let breach = read.value.breach.clone().unwrap_or_default();
+                response.unconfirmed_nodes = flushed.unconfirmed_ids();
+                response.gaps = self.gaps_in_period(read.name.owner, &breach, &flushed)?;
             }
             _ => self.context.barrier_of_all().await?,
         }

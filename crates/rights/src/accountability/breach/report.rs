@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::AtomicU64;
 
+use eunoe_chat::ledger::Flushed;
 use eunoe_chat::ledger::flush::RETENTION_CLASS;
 use eunoe_chat::wire::{stored_time, timestamp};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control;
-use eunoe_proto::accountability::{Breach, BreachReport, BreachScope, BreachTotals};
+use eunoe_proto::accountability::{Breach, BreachReport, BreachScope, BreachTotals, LedgerGap};
 use eunoe_proto::policy::{ProcessingPolicy, Purpose};
 use eunoe_types::{Kid, NodeId, TenantId, TimeMs};
 
@@ -73,16 +74,32 @@ const OF_STORAGE: [&str; 2] = [
 ];
 const OF_UNSPLIT_ROOT: &str = "The root key of this cluster is not split, so a disk that has a node's key store \
      can decrypt everything. The figures count every person and conversation. A backup alone decrypts nothing.";
-const OF_LEDGER: [&str; 4] = [
+const OF_LEDGER: [&str; 3] = [
     "People who have since been erased are not counted, because their entries in the access ledger were erased \
      with them. Only the number of requests to erase a person remains.",
-    "A node that crashes loses the reads and changes of its last five seconds.",
     "A change that failed after its checks, or an erasure that was cancelled or deferred, may be counted.",
     "The figures do not show what the credentials added, changes to the tenant's rules, or what other systems \
      passed on.",
 ];
 const OF_UNPROVEN_CHANGES: &str = "Changes and erasures may be missing. They are recorded only from cluster \
      version 8 on, and the access ledger does not show that this was before the period started.";
+
+fn describe(gap: &LedgerGap) -> String {
+    // A date has no seconds, so the end is rounded up.
+    let until = gap
+        .until_time
+        .map(|_| TimeMs(stored_time(gap.until_time).0.next_multiple_of(60_000)));
+    let cause = match (gap.node_id, until) {
+        (0, _) => "entries were lost".to_owned(),
+        (node, Some(_)) => format!("node {node} stopped without storing its last entries"),
+        (node, None) => format!("node {node} has not stored its last entries"),
+    };
+    format!(
+        "The access ledger has a gap from {} to {}, because {cause}. The figures are lower bounds.",
+        date(stored_time(gap.since_time)),
+        until.map_or("now".to_owned(), date)
+    )
+}
 
 impl AccountabilityService {
     /// Computes the report of a breach. `progress` receives the number of rows scanned.
@@ -95,6 +112,7 @@ impl AccountabilityService {
         let read = self.named_breach(tenant_id, id).await?;
         let (tenant, breach) = (read.name.owner, read.value.breach.clone().unwrap_or_default());
         let lines = |lines: &[&str]| lines.iter().map(|line| (*line).to_owned()).collect::<Vec<_>>();
+        let mut gaps = Vec::new();
         let (extent, limitations) = match breach.scope() {
             BreachScope::Node => (self.extent_of_tenant(tenant, progress).await?, lines(&OF_NODE)),
             BreachScope::Storage | BreachScope::Unspecified => {
@@ -108,8 +126,10 @@ impl AccountabilityService {
                 }
             }
             BreachScope::Reader | BreachScope::Role | BreachScope::Recipient => {
-                let unconfirmed = self.ledger.flush_all_ledgers().await?;
-                let limitations = [self.gaps(tenant, &breach, &unconfirmed)?, lines(&OF_LEDGER)].concat();
+                let flushed = self.ledger.flush_all_ledgers().await?;
+                gaps = self.gaps_in_period(tenant, &breach, &flushed)?;
+                let unknown = self.unknown_accesses(tenant, &breach, &flushed.unconfirmed)?;
+                let limitations = [gaps.iter().map(describe).collect(), unknown, lines(&OF_LEDGER)].concat();
                 (
                     self.extent_in_ledger(tenant, &read.value, progress).await?,
                     limitations,
@@ -126,7 +146,10 @@ impl AccountabilityService {
                 .unwrap_or_default(),
         );
         report.limitations.extend(limitations);
-        report.time = self.context.now();
+        (report.gaps, report.time) = (gaps, self.context.now());
+        if let Some(changes) = &mut report.changes {
+            changes.covers_period &= report.gaps.is_empty();
+        }
         let totals = BreachTotals {
             time: report.time,
             subjects: report.subjects,
@@ -151,8 +174,30 @@ impl AccountabilityService {
         Ok(report)
     }
 
-    /// Describes the reads and changes in a breach's period that the ledger does not have.
-    fn gaps(&self, tenant: Kid, breach: &Breach, unconfirmed: &[NodeId]) -> ApiResult<Vec<String>> {
+    /// Returns the ledger's gaps in a breach's period. A recipient may still hold whatever it pulled before.
+    pub(super) fn gaps_in_period(
+        &self,
+        tenant: Kid,
+        breach: &Breach,
+        flushed: &Flushed,
+    ) -> ApiResult<Vec<LedgerGap>> {
+        if self.gate.rules(tenant)?.settings.policy.is_none() {
+            return Ok(Vec::new());
+        }
+        let since = breach
+            .since_time
+            .filter(|_| breach.scope() != BreachScope::Recipient);
+        let since = stored_time(since).max(self.rights.ledger_start(tenant)?);
+        Ok(flushed.gaps(since, breach.until_time.map(|_| stored_time(breach.until_time))))
+    }
+
+    /// Describes the other reads and changes in a breach's period that the ledger does not have.
+    fn unknown_accesses(
+        &self,
+        tenant: Kid,
+        breach: &Breach,
+        unconfirmed: &[NodeId],
+    ) -> ApiResult<Vec<String>> {
         if self.gate.rules(tenant)?.settings.policy.is_none() {
             let gap = "No access ledger is kept without a processing policy, so the extent is unknown.";
             return Ok(vec![gap.to_owned()]);
@@ -165,7 +210,7 @@ impl AccountabilityService {
         let oldest = oldest
             .first()
             .map_or(TimeMs(0), |key| TimeMs(0).after_days(key.bucket.day.0));
-        let start = stored_time(self.rights.policy_version(tenant, 1)?.put_time).max(oldest);
+        let start = self.rights.ledger_start(tenant)?.max(oldest);
         let mut gaps = Vec::new();
         if breach.scope() == BreachScope::Recipient {
             gaps.push(format!(

@@ -4,6 +4,7 @@ use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::records::Opened;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::record::{Collection, RecordName};
+use eunoe_proto::accountability::LedgerGap;
 use eunoe_proto::rights::export_subject_response::Item;
 use eunoe_proto::rights::{Attribute, Case};
 use prost::Message;
@@ -66,13 +67,21 @@ impl Export {
         Ok(copy.is_some_and(|copy| copy.value == record.value))
     }
 
+    /// Has all nodes store their reads if the export includes the ledger, and returns its gaps.
+    pub(super) async fn flush_accesses(&mut self) -> ApiResult<Vec<LedgerGap>> {
+        if self.is_portable || self.rules.settings.policy.is_none() {
+            return Ok(Vec::new());
+        }
+        let flushed = self.rights.ledger.flush_all_ledgers().await?;
+        self.summary.accesses_unconfirmed = !flushed.unconfirmed.is_empty();
+        Ok(flushed.gaps(self.rights.ledger_start(self.subject.tenant)?, None))
+    }
+
     /// Sends the person's access ledger, without the readers' names.
     async fn send_accesses(&mut self) -> ApiResult<()> {
         if self.rules.settings.policy.is_none() {
             return Ok(());
         }
-        let unconfirmed = self.rights.ledger.flush_all_ledgers().await?;
-        self.summary.accesses_unconfirmed = !unconfirmed.is_empty();
         for kid in self.own.iter() {
             let mut after = None;
             loop {

@@ -154,12 +154,14 @@ impl Export {
     async fn produce(&mut self, caller: &Caller) -> ApiResult<()> {
         let (rights, tenant) = (Arc::clone(&self.rights), self.subject.tenant);
         let policy = self.rules.settings.policy.clone().unwrap_or_default();
+        let access_gaps = self.flush_accesses().await?;
         let is_left_out = |value: &&Value| match value.duties().export {
             Duty::By(inventory::Export::Every) => false,
             Duty::By(inventory::Export::ByStaff) => self.viewer.is_visitor,
             Duty::No(_) => true,
         };
         let header = ExportHeader {
+            access_gaps,
             left_out: Value::ALL
                 .iter()
                 .filter(is_left_out)

@@ -263,6 +263,13 @@ impl RightsService {
             .value)
     }
 
+    /// Returns when a tenant with a policy got its first, and with it an access ledger.
+    pub(crate) fn ledger_start(&self, tenant: Kid) -> ApiResult<eunoe_types::TimeMs> {
+        Ok(eunoe_chat::wire::stored_time(
+            self.policy_version(tenant, 1)?.put_time,
+        ))
+    }
+
     /// Returns a page of the names of all tenants.
     pub async fn list_tenants(&self, page_token: &str) -> ApiResult<ListTenantsResponse> {
         self.context.tenants(page_token).await

@@ -185,6 +185,16 @@ fn guarantees_hold_while_groups_move() {
     assert!(missing.is_empty(), "never happened: {missing:?}\n{coverage}");
 }
 
+#[test]
+fn every_served_read_has_an_entry_or_lies_in_a_gap() {
+    let options = Options {
+        accesses: true,
+        ..Options::default()
+    };
+    let coverage = assert_no_violations(1..7, options);
+    assert!(coverage.times(Event::ReadInGap) > 0, "{coverage}");
+}
+
 fn with_searches() -> Options {
     Options {
         searches: true,

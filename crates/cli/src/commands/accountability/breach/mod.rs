@@ -102,6 +102,9 @@ async fn people(global: &Global, breach: &str) -> Result<(), Failure> {
             );
             output::warn(global.output, &message);
         }
+        for gap in &page.gaps {
+            output::warn(global.output, &eunoe_views::accesses::gap_text(gap));
+        }
         for person in &page.people {
             output::result(global.output, &show::person_json(person), || {
                 show::person_text(person)

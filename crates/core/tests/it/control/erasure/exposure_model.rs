@@ -108,6 +108,7 @@ impl ExposureModel {
             | Command::Revocation(_)
             | Command::ApproveNode(_)
             | Command::Rights(_)
+            | Command::Ledger(_)
             | Command::Egress(_) => {}
         }
     }

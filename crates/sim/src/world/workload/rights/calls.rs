@@ -24,7 +24,7 @@ use crate::history::{Person, Request, Tenant, Text};
 use crate::world::workload::names;
 
 /// The tenant of this workload.
-const TENANT: Tenant = Tenant(200);
+pub(super) const TENANT: Tenant = Tenant(200);
 /// The name of the notice that covers the purpose `Offers`.
 const NOTICE: &str = "notice";
 /// More messages than a conversation gets.
@@ -95,6 +95,15 @@ pub(super) fn failure(act: Act, error: &ApiError) -> Answer {
 }
 
 impl Case {
+    pub(super) fn of(person: Person, review: TimeMs) -> Self {
+        Self {
+            person,
+            chat: None,
+            hold: String::new(),
+            review,
+        }
+    }
+
     /// Performs a call, and keeps the id that it returns.
     pub(super) async fn perform(&mut self, services: &Services, act: Act) -> ApiResult<Answer> {
         let (tenant, subject) = (&names::tenant(TENANT), names::reference(self.person));
@@ -157,7 +166,7 @@ impl Case {
             Act::Append(purpose, text) => {
                 return Box::pin(self.append(services, tenant, purpose, text)).await;
             }
-            Act::Read(purpose) => return Box::pin(self.read(services, tenant, purpose)).await,
+            Act::Read(purpose) => return Box::pin(self.read(services, (tenant, by), purpose)).await,
             Act::Inspect => unreachable!("an inspection does not use the services"),
         }
         Ok(Answer::Done)
@@ -266,7 +275,12 @@ impl Case {
         })
     }
 
-    async fn read(&self, services: &Services, tenant: &TenantId, purpose: Purpose) -> ApiResult<Answer> {
+    pub(super) async fn read(
+        &self,
+        services: &Services,
+        (tenant, by): (&TenantId, &caller::Caller),
+        purpose: Purpose,
+    ) -> ApiResult<Answer> {
         let request = PageRequest {
             only: Vec::new(),
             backward: false,
@@ -276,7 +290,7 @@ impl Case {
         let (chat, purpose) = (ConversationName::Id(self.id()), name(purpose));
         let page = services
             .chat
-            .messages(tenant, &caller::Caller::PLATFORM, &chat, &purpose, request)
+            .messages(tenant, by, &chat, &purpose, request)
             .await?;
         let texts = page
             .messages

@@ -1,6 +1,7 @@
 //! The rights workload: consents, withdrawals, restrictions and legal holds, in a tenant and a log of their
 //! own.
 
+pub(crate) mod accesses;
 mod calls;
 mod keys;
 mod scenarios;

@@ -57,12 +57,7 @@ pub(super) struct Client {
 impl Client {
     /// Creates a client whose holds have this review time.
     pub(super) fn new(workload: Workload, nodes: Vec<Node>, review: TimeMs) -> Self {
-        let case = Case {
-            person: Person(0),
-            chat: None,
-            hold: String::new(),
-            review,
-        };
+        let case = Case::of(Person(0), review);
         Self {
             workload,
             nodes,

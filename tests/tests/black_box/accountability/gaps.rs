@@ -1,0 +1,99 @@
+//! A crash leaves a gap in the access ledger, which everything that reads the ledger names. A clean stop leaves none.
+
+use std::fs;
+use std::time::SystemTime;
+
+use eunoe_client::accountability_types::{LedgerGap, ListAccessesRequest};
+use eunoe_tests::cluster::Cluster;
+use eunoe_tests::wait::until_true;
+use serde_json::{Value, json};
+
+use super::shop::shop;
+use crate::rights::tenant::Tenant;
+
+const TENANT: &str = "gaps";
+
+async fn gaps(cluster: &Cluster) -> Vec<LedgerGap> {
+    let request = ListAccessesRequest {
+        subject: "anna".into(),
+        ..Default::default()
+    };
+    cluster
+        .client_of(1, TENANT)
+        .await
+        .list_accesses(request)
+        .await
+        .unwrap()
+        .gaps
+}
+
+async fn report(tenant: &Tenant<'_>, since: prost_types::Timestamp) -> (String, Value) {
+    let opened = tenant
+        .run(&format!("breach open --credential platform --since {since}"))
+        .await;
+    let breach = opened["breach"].as_str().unwrap().to_owned();
+    let report = tenant.run(&format!("breach report {breach}")).await;
+    (breach, report)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_crash_is_a_gap_in_listings_exports_and_reports_and_a_clean_stop_is_none() {
+    let (mut cluster, start) = (Cluster::start().await, SystemTime::now().into());
+    cluster.until_newest_version(1).await;
+    let tenant = shop(&cluster, TENANT).await;
+    tenant.run("subject set anna email=anna@nord.example").await;
+    for node in 1..=3 {
+        tenant.run(&format!("subject get anna --node {node}")).await;
+    }
+    cluster.terminate(2).await;
+    assert!(gaps(&cluster).await.is_empty());
+    // The last node has no quorum with which to close its run.
+    cluster.terminate(3).await;
+    cluster.terminate(1).await;
+    cluster.restart(&[1, 2, 3]).await;
+    until_true("no gap is left", async || gaps(&cluster).await.is_empty()).await;
+
+    Tenant::new(&cluster, TENANT)
+        .run("subject get anna --node 2")
+        .await;
+    let read = SystemTime::now();
+    cluster.kill(2).await;
+    let [open] = gaps(&cluster).await[..] else {
+        panic!("one gap is open");
+    };
+    assert!(open.node_id == 2 && open.until_time.is_none());
+    assert!(SystemTime::try_from(open.since_time.unwrap()).unwrap() < read);
+    cluster.restart(&[2]).await;
+    let [ended] = gaps(&cluster).await[..] else {
+        panic!("one gap has ended");
+    };
+    assert!(ended.since_time == open.since_time);
+    assert!(SystemTime::try_from(ended.until_time.unwrap()).unwrap() > read);
+
+    let tenant = Tenant::new(&cluster, TENANT);
+    let (breach, during) = report(&tenant, start).await;
+    assert_eq!(during["gaps"][0]["node"], 2);
+    let draft = during["authority_draft"].as_str().unwrap();
+    assert!(
+        draft.contains("number: at least 1 person") && draft.contains("has a gap from"),
+        "{draft}"
+    );
+    assert_eq!(
+        report(&tenant, SystemTime::now().into()).await.1["gaps"],
+        json!([])
+    );
+    for line in [
+        "subject accesses anna",
+        &format!("breach people {breach}"),
+        "subject export anna -o gaps-export",
+    ] {
+        let warnings = String::from_utf8(tenant.output(line).await.stderr).unwrap();
+        assert!(warnings.contains("lower bounds: node 2"), "{line}: {warnings}");
+    }
+    let exported = |name| fs::read_to_string(cluster.dir().join("gaps-export").join(name)).unwrap();
+    assert!(exported("data.jsonl").contains("access_gaps"));
+    assert!(exported("index.html").contains("may be missing because of a fault"));
+    // A later tenant's ledger is complete.
+    let later = shop(&cluster, "later").await;
+    assert_eq!(report(&later, start).await.1["gaps"], json!([]));
+}
