@@ -55,6 +55,7 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "eunoe-core",
             "eunoe-crypto",
             "eunoe-custody",
+            "eunoe-merkle",
             "eunoe-proto",
             "eunoe-raft",
             "eunoe-types",
