@@ -2,7 +2,8 @@
 
 use eunoe_proto::audit::audit_service_client::AuditServiceClient;
 use eunoe_proto::audit::{
-    GetCheckpointRequest, GetPolicyRequest, GetResidencyReportRequest, GetTileRequest, ReplaceLogKeyRequest,
+    AnnounceExportRequest, GetCheckpointRequest, GetPolicyRequest, GetResidencyReportRequest, GetTileRequest,
+    ListAuditEventsRequest, ListAuditEventsResponse, ReplaceLogKeyRequest,
 };
 
 use crate::channels::Connection;
@@ -62,6 +63,29 @@ impl<'a> Audit<'a> {
         let rpc = |channel, request| async move { stub(channel).get_residency_report(request).await };
         let answer = self.client.call(Repeat::Safe, GetResidencyReportRequest {}, rpc);
         Ok(answer.await?.report)
+    }
+
+    /// Returns the next audit events. Requires the auditor role for all tenants.
+    pub async fn events(
+        &self,
+        request: ListAuditEventsRequest,
+    ) -> Result<ListAuditEventsResponse, ClientError> {
+        let rpc = |channel, request| async move { stub(channel).list_audit_events(request).await };
+        self.client.call(Repeat::Safe, request, rpc).await
+    }
+
+    /// Leaves an audit event for an export of the client's tenant, unless the node's release has no such events.
+    pub async fn announce_export(&self) -> Result<(), ClientError> {
+        let tenant = self.client.tenant().to_owned();
+        let rpc = |channel, request| async move { stub(channel).announce_export(request).await };
+        match self
+            .client
+            .call(Repeat::Safe, AnnounceExportRequest { tenant }, rpc)
+            .await
+        {
+            Err(error) if !error.is_unimplemented() => Err(error),
+            Ok(_) | Err(_) => Ok(()),
+        }
     }
 
     /// Rotates the key that signs the transparency log, starting with the next epoch. Requires the operator

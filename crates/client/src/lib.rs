@@ -134,6 +134,11 @@ pub mod accountability_types {
     };
 }
 
+/// The messages of audit events.
+pub mod audit_types {
+    pub use eunoe_proto::audit::{ListAuditEventsRequest, ListAuditEventsResponse};
+}
+
 /// The generated `eunoe.desk.v1` types that the API uses.
 pub mod desk_types {
     pub use eunoe_proto::desk::{

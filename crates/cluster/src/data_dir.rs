@@ -8,3 +8,5 @@ pub const STATE_DIR: &str = "state";
 pub const SCRUB_FILE: &str = "scrub";
 /// The file that has the boot id of the last process that stored all of its accesses.
 pub const LEDGER_RUN_FILE: &str = "ledger-run";
+/// The file that has the audit events that are not anchored yet.
+pub const AUDIT_SPOOL_FILE: &str = "audit-spool";

@@ -162,6 +162,8 @@ capabilities! {
         GroupRecovery,
         /// The access ledger records its gaps.
         LedgerGaps,
+        /// Audit events are stored, and anchored in the transparency log.
+        AuditEvents,
     }
 }
 

@@ -243,6 +243,11 @@ pub(crate) const LEDGER_RUN: u8 = 0xa7;
 /// Control group: the periods in which the access ledger may lack entries, by their start.
 pub(crate) const LEDGER_GAP: u8 = 0xa8;
 
+/// Control group: batches of audit events, by the transparency log leaf that commits to them.
+pub(crate) const AUDIT_BATCH: u8 = 0xa9;
+/// Control group: the number and digest of each node's last batch of audit events.
+pub(crate) const AUDIT_HEAD: u8 = 0xaa;
+
 /// Builds a key of `table` from its parts.
 pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {
     let mut key = Vec::with_capacity(1 + parts.iter().map(|part| part.len()).sum::<usize>());

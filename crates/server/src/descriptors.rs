@@ -1,4 +1,4 @@
-//! The descriptors of the methods that can be called with JSON.
+//! The descriptors of the public methods, for JSON and audit events.
 
 use std::sync::LazyLock;
 
@@ -6,7 +6,7 @@ use prost::Message as _;
 use prost_reflect::{DescriptorPool, MethodDescriptor};
 use prost_types::FileDescriptorSet;
 
-pub(super) static POOL: LazyLock<DescriptorPool> = LazyLock::new(|| {
+pub(crate) static POOL: LazyLock<DescriptorPool> = LazyLock::new(|| {
     let mut pool = DescriptorPool::new();
     // The error details are needed for a status within a response.
     for set in [
@@ -26,7 +26,7 @@ pub(super) static POOL: LazyLock<DescriptorPool> = LazyLock::new(|| {
 });
 
 /// Returns the method with the path `/package.Service/Method`.
-pub(super) fn method(path: &str) -> Option<MethodDescriptor> {
+pub(crate) fn method(path: &str) -> Option<MethodDescriptor> {
     let (service, name) = path.strip_prefix('/')?.split_once('/')?;
     let service = POOL.get_service_by_name(service)?;
     service.methods().find(|method| method.name() == name)

@@ -4,7 +4,9 @@
 //! This is a library so that the binary stays small and tests can start a node in-process.
 
 pub mod admin;
+pub mod audit_trail;
 mod data_files;
+mod descriptors;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 pub mod grpc;

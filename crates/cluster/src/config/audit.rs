@@ -11,8 +11,11 @@ use super::ConfigError;
 /// Maximum number of witnesses per cluster.
 const WITNESSES_MAX: usize = 16;
 
-/// The witnesses of the transparency log. Must be the same on all nodes.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+const EVENT_DAYS: u32 = 400;
+const EVENT_DAYS_MAX: u32 = 3_660;
+
+/// The witnesses of the transparency log, and the audit events. Must be the same on all nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuditConfig {
     /// The witnesses that are asked to cosign.
     pub witnesses: Vec<WitnessConfig>,
@@ -20,6 +23,19 @@ pub struct AuditConfig {
     pub quorum: usize,
     /// Receipts accept only the nodes' own attestations, not an operator's evidence as a substitute.
     pub own_words_only: bool,
+    /// The days for which audit events are kept.
+    pub event_days: u32,
+}
+
+impl Default for AuditConfig {
+    fn default() -> Self {
+        Self {
+            witnesses: Vec::new(),
+            quorum: 0,
+            own_words_only: false,
+            event_days: EVENT_DAYS,
+        }
+    }
 }
 
 /// One witness.
@@ -47,6 +63,8 @@ pub(super) struct AuditFile {
     /// Receipts count only the nodes' own attestations, and no operator's evidence in their place.
     #[serde(default)]
     own_words_only: bool,
+    /// The days after which audit events are deleted, from 1 to 3,660.
+    event_days: Option<u32>,
 }
 
 #[derive(Deserialize)]
@@ -77,7 +95,12 @@ impl AuditFile {
                 "must be at most the number of witnesses",
             ));
         }
+        let event_days = self.event_days.unwrap_or(EVENT_DAYS);
+        if !(1..=EVENT_DAYS_MAX).contains(&event_days) {
+            return Err(ConfigError::field("audit.event_days", "must be from 1 to 3,660"));
+        }
         Ok(AuditConfig {
+            event_days,
             witnesses,
             quorum,
             own_words_only: self.own_words_only,

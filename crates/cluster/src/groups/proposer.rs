@@ -1,7 +1,7 @@
 //! Which commands a group's leader accepts from other nodes.
 
 use eunoe_core::control::{
-    Command, EgressCommand, KeyCommand, LedgerCommand, ReplicaCommand, RevocationCommand,
+    AuditCommand, Command, EgressCommand, KeyCommand, LedgerCommand, ReplicaCommand, RevocationCommand,
 };
 use eunoe_core::data::{self, Operation};
 use eunoe_types::NodeId;
@@ -16,6 +16,7 @@ pub fn may_propose(from: NodeId, is_suspended: bool, command: &[u8]) -> bool {
             command,
             Command::LeaseExpired(_)
                 | Command::Expire(_)
+                | Command::Audit(AuditCommand::Expire(_))
                 | Command::Revocation(RevocationCommand::Expire(_))
                 | Command::RaiseVersion(_)
                 | Command::StartIncarnation(_)
@@ -78,6 +79,7 @@ fn required_sender(command: &Command<'_>) -> Option<NodeId> {
             | ReplicaCommand::Unpurged(report, _),
         ) => Some(report.node),
         Command::Ledger(LedgerCommand::Mark(run, _) | LedgerCommand::Close(run)) => Some(run.node),
+        Command::Audit(AuditCommand::Append { node, .. }) => Some(*node),
         Command::GrantRoot { process, .. } => Some(process.node),
         _ => None,
     }

@@ -2,6 +2,7 @@
 
 use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, NodeId, Realm, TimeMs, limits};
 
+use super::audit::command::AuditCommand;
 use super::backup::sets::{RecordBackup, StartIncarnation};
 use super::custody::attestation::{
     AttestDestroyed, LeaseExpired, RegisterKeys, VaultRolledBack, VerifyEpoch,
@@ -181,6 +182,8 @@ pub enum Command<'a> {
     Replicas(ReplicaCommand),
     /// Records what the access ledger may lack.
     Ledger(LedgerCommand),
+    /// Stores or deletes audit events.
+    Audit(AuditCommand),
 }
 
 /// The command that bootstraps a realm.
@@ -228,15 +231,20 @@ impl<'a> Command<'a> {
     pub fn encode(&self) -> Vec<u8> {
         let mut e = Encoder::with_capacity(512);
         e.u8(FORMAT);
+        self.encode_into(&mut e);
+        e.finish()
+    }
+
+    fn encode_into(&self, e: &mut Encoder) {
         match self {
             Self::StagePages { attempt, pages } => {
                 e.u8(1).varint(*attempt).varint(pages.len() as u64);
-                pages.iter().for_each(|page| page.encode(&mut e));
+                pages.iter().for_each(|page| page.encode(e));
             }
             Self::Genesis(genesis) => genesis.encode(e.u8(2)),
             Self::CreateKeys { time, keys } => {
                 e.u8(3).varint(time.0).varint(keys.len() as u64);
-                keys.iter().for_each(|key| key.encode(&mut e));
+                keys.iter().for_each(|key| key.encode(e));
             }
             Self::AdmitNode { time, node } => node.encode_into(e.u8(4).varint(time.0)),
             Self::AdmitRecovery { time, node } => node.encode_into(e.u8(43).varint(time.0)),
@@ -254,7 +262,7 @@ impl<'a> Command<'a> {
             Self::AbortEpoch { attempt } => drop(e.u8(13).varint(u64::from(*attempt))),
             Self::AttestDestroyed(attest) => attest.encode(e.u8(14)),
             Self::Sweep => drop(e.u8(15)),
-            Self::CancelErasure(cancel) => cancel.encode(&mut e),
+            Self::CancelErasure(cancel) => cancel.encode(e),
             Self::MarkLeaving(node) => drop(e.u8(17).varint(node.0)),
             Self::Removal(payload) => payload.encode(e.u8(115)),
             Self::Addresses(payload) => payload.encode(e.u8(80)),
@@ -294,8 +302,8 @@ impl<'a> Command<'a> {
             Self::Rights(payload) => payload.encode(e.u8(100)),
             Self::Replicas(payload) => payload.encode(e.u8(120)),
             Self::Ledger(payload) => payload.encode(e.u8(130)),
+            Self::Audit(payload) => payload.encode(e.u8(131)),
         }
-        e.finish()
     }
 
     /// Decodes a command.
@@ -362,6 +370,7 @@ impl<'a> Command<'a> {
             100 => Self::Rights(RightsCommand::decode(&mut d)?),
             120 => Self::Replicas(ReplicaCommand::decode(&mut d)?),
             130 => Self::Ledger(LedgerCommand::decode(&mut d)?),
+            131 => Self::Audit(AuditCommand::decode(&mut d)?),
             tag => Self::decode_residency(tag, &mut d)?,
         };
         d.finish()?;

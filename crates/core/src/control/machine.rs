@@ -16,7 +16,7 @@ use super::reply::Reply;
 use super::residency::apply::{distance_limit, documents, egress, entries, latency, suspension};
 use super::transparency::apply::log_key;
 use super::version::raise;
-use super::{RightsAction, RightsCommand, ledger, replicas, retention, rights};
+use super::{RightsAction, RightsCommand, audit, ledger, replicas, retention, rights};
 use crate::record::Collection;
 use crate::{Applied, Effect, Machine, Txn};
 
@@ -85,6 +85,7 @@ impl Machine for ControlMachine {
             Command::Rights(payload) => rights::apply::apply(txn, at, payload)?,
             Command::Replicas(change) => replicas::apply::apply(txn, change)?,
             Command::Ledger(change) => ledger::apply::apply(txn, *change)?,
+            Command::Audit(change) => audit::apply::apply(txn, change)?,
         };
         Ok(Applied {
             effects: if answer.is_ok() { effects } else { Vec::new() },
@@ -109,7 +110,7 @@ fn effects_of(txn: &Txn<'_>, command: &Command<'_>) -> Result<Vec<Effect>, Fault
     {
         return Ok(vec![Effect::StatusesChanged]);
     }
-    if let Command::Ledger(_) = command {
+    if let Command::Ledger(_) | Command::Audit(_) = command {
         return Ok(Vec::new());
     }
     if let Command::CreateKeys { keys, .. } = command {

@@ -6,6 +6,7 @@
 //! Each capability has a directory, with its commands, rows and queries in topic files and its state
 //! transitions in an `apply` module. `machine.rs` dispatches each command to its transition.
 
+mod audit;
 mod backup;
 #[cfg(test)]
 mod codec_test;
@@ -31,6 +32,8 @@ mod scan;
 mod transparency;
 mod version;
 
+pub use audit::batch::{AUDIT_BATCH_BYTES_MAX, AuditBatch, AuditHead, audit_batches, audit_head};
+pub use audit::command::AuditCommand;
 pub use backup::rule::{
     awaits_export, nodes_by_destination, oldest_retained_epoch, reported_destination, uses_backups,
 };

@@ -261,7 +261,9 @@ fn parse_other_leaf(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
             }
             Leaf::Other { is_known: true }
         }
-        "backup"
+        "audit"
+        | "audit-expired"
+        | "backup"
         | "distance-limit"
         | "group-recovered"
         | "node-claims"

@@ -2,6 +2,7 @@
 //! wants.
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
@@ -12,6 +13,8 @@ use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::{HeaderMap, Response};
 
+use crate::audit_trail::trace::{self, Trace};
+
 /// Decides whether a frame may be sent.
 pub(super) type FrameCheck = Box<dyn Fn() -> Result<(), Status> + Send>;
 
@@ -21,13 +24,14 @@ struct AbortableBody {
     end: BoxFuture<'static, Status>,
     check: Option<FrameCheck>,
     is_aborted: bool,
+    trace: Option<Arc<Trace>>,
 }
 
 /// Wraps a response so that it ends with a status as soon as `end` resolves, or `check` refuses a frame.
 pub(super) fn until(
     response: Response<Body>,
     end: BoxFuture<'static, Status>,
-    check: Option<FrameCheck>,
+    (check, trace): (Option<FrameCheck>, Option<Arc<Trace>>),
 ) -> Response<Body> {
     response.map(|body| {
         let is_aborted = false;
@@ -36,6 +40,7 @@ pub(super) fn until(
             end,
             check,
             is_aborted,
+            trace,
         })
     })
 }
@@ -48,16 +53,8 @@ impl AbortableBody {
             .add_header(&mut trailers)
             .map(|()| Frame::trailers(trailers))
     }
-}
 
-impl HttpBody for AbortableBody {
-    type Data = Bytes;
-    type Error = Status;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+    fn next_frame(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         if self.is_aborted {
             return Poll::Ready(None);
         }
@@ -71,6 +68,25 @@ impl HttpBody for AbortableBody {
             Some(Err(status)) => Poll::Ready(Some(self.abort(&status))),
             Some(Ok(())) | None => Poll::Ready(frame),
         }
+    }
+}
+
+impl HttpBody for AbortableBody {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        let frame = ready!(trace::within(self.trace.clone(), || self.next_frame(context)));
+        if let Some(trace) = self
+            .trace
+            .take_if(|_| matches!(&frame, Some(Ok(frame)) if frame.is_trailers()))
+        {
+            trace.succeed();
+        }
+        Poll::Ready(frame)
     }
 
     fn is_end_stream(&self) -> bool {
@@ -103,7 +119,7 @@ mod tests {
 
     /// Returns the status that the stream ends with, or `None` while it continues.
     fn last_status(end: BoxFuture<'static, Status>) -> Option<Code> {
-        let mut body = until(Response::new(Body::new(IdleBody)), end, None).into_body();
+        let mut body = until(Response::new(Body::new(IdleBody)), end, (None, None)).into_body();
         let frame = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).now_or_never()?;
         let trailers = frame.unwrap().unwrap().into_trailers().unwrap();
         Some(Status::from_header_map(&trailers).unwrap().code())
@@ -120,7 +136,7 @@ mod tests {
                 }
             };
             let response = Response::new(Body::new("content".to_owned()));
-            let mut body = until(response, pending().boxed(), Some(Box::new(check))).into_body();
+            let mut body = until(response, pending().boxed(), (Some(Box::new(check)), None)).into_body();
             let frame = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).now_or_never();
             assert_eq!(frame.flatten().unwrap().unwrap().is_trailers(), is_refused);
         }

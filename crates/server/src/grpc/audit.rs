@@ -1,5 +1,6 @@
 //! `eunoe.audit.v1.AuditService`.
 
+use std::future::{Ready, ready};
 use std::sync::Arc;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
@@ -10,18 +11,41 @@ use eunoe_proto::audit::audit_service_server::AuditService;
 use eunoe_types::ErrorCode;
 
 use super::service::service;
+use crate::audit_trail::Trail;
+use crate::tls::{ClientIdentity, TenantScope};
 use crate::transparency::audit::{Audit, AuditError};
 
 /// The audit service of one node.
 pub struct Audits {
     log: Arc<dyn Audit>,
+    trail: Arc<Trail>,
     faults: Faults,
 }
 
 impl Audits {
-    /// Creates a service for `log`.
-    pub fn new(log: Arc<dyn Audit>, faults: Faults) -> Self {
-        Self { log, faults }
+    pub(crate) fn new(log: Arc<dyn Audit>, trail: Arc<Trail>, faults: Faults) -> Self {
+        Self { log, trail, faults }
+    }
+
+    async fn events(
+        &self,
+        caller: ClientIdentity,
+        request: proto::ListAuditEventsRequest,
+    ) -> ApiResult<proto::ListAuditEventsResponse> {
+        if caller.tenant != TenantScope::Any {
+            let message = "audit events mix all tenants, so this call needs a credential for all of them";
+            return Err(ApiError::new(ErrorCode::PermissionDenied, "TENANT", message));
+        }
+        self.trail.list(&request).await
+    }
+
+    /// The call's event is its effect.
+    fn announce(
+        &self,
+        caller: ClientIdentity,
+        request: proto::AnnounceExportRequest,
+    ) -> Ready<ApiResult<proto::AnnounceExportResponse>> {
+        ready(super::auth::tenant(&caller, &request.tenant).map(|_| proto::AnnounceExportResponse {}))
     }
 
     async fn checkpoint(&self) -> ApiResult<proto::GetCheckpointResponse> {
@@ -101,6 +125,8 @@ service! {
         get_policy(GetPolicyRequest) -> GetPolicyResponse = policy();
         get_residency_report(GetResidencyReportRequest) -> GetResidencyReportResponse = residency();
         replace_log_key(ReplaceLogKeyRequest) -> ReplaceLogKeyResponse = replace_key();
+        list_audit_events(ListAuditEventsRequest) -> ListAuditEventsResponse = events(caller, body);
+        announce_export(AnnounceExportRequest) -> AnnounceExportResponse = announce(caller, body);
     }
 }
 

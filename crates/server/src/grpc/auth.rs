@@ -8,8 +8,9 @@ use eunoe_types::{ErrorCode, TenantId};
 use futures::stream::{self, Stream, StreamExt as _};
 use tonic::Request;
 
+use crate::audit_trail::trace;
 use crate::oidc::TokenError;
-use crate::tls::ClientIdentity;
+use crate::tls::{ClientIdentity, TenantScope};
 
 /// Returns the caller's identity, as authenticated by the [`Gate`](super::Gate).
 pub(super) fn caller<T>(request: &Request<T>) -> ApiResult<ClientIdentity> {
@@ -23,6 +24,9 @@ pub(super) fn caller<T>(request: &Request<T>) -> ApiResult<ClientIdentity> {
 /// Returns the tenant named in a request, if the caller may act for it.
 pub(super) fn tenant(identity: &ClientIdentity, name: &str) -> ApiResult<TenantId> {
     let tenant = TenantId::new(name).map_err(|error| ApiError::invalid("tenant", error.to_string()))?;
+    if !matches!(&identity.tenant, TenantScope::Name(own) if *own == tenant) {
+        trace::note_tenant(&tenant);
+    }
     if identity.tenant.includes(&tenant) {
         Ok(tenant)
     } else {
@@ -108,7 +112,6 @@ mod tests {
     use eunoe_types::limits::REFERENCE_BYTES_MAX;
 
     use super::*;
-    use crate::tls::TenantScope;
 
     #[test]
     fn people_may_access_only_their_own_subject() {

@@ -24,9 +24,10 @@ use tonic::codegen::http::{HeaderMap, Request, Response};
 use tower::{Layer, Service};
 
 use super::abort::{FrameCheck, until};
-use super::methods::{delivers_notices, is_chat, reads_content, works_sealed};
+use super::methods::{audit_of, delivers_notices, is_chat, reads_content, works_sealed};
 use super::response::{deadline, respond};
 use super::status::to_status;
+use crate::audit_trail::{Trail, trace as audit};
 use crate::oidc::{Issuer, TokenError};
 use crate::revocation::RevokedCallers;
 use crate::telemetry::log_refusal;
@@ -45,6 +46,7 @@ pub struct Gate {
     readers: TransferPolicy,
     revoked: RevokedCallers,
     faults: Faults,
+    trail: Option<Arc<Trail>>,
 }
 
 /// An authenticated caller.
@@ -77,6 +79,7 @@ impl Gate {
             readers,
             revoked: RevokedCallers::default(),
             faults: Faults::default(),
+            trail: None,
         }
     }
 
@@ -94,47 +97,82 @@ impl Gate {
         self
     }
 
+    /// Also records privileged calls and refusals.
+    #[must_use]
+    pub(crate) fn auditing(mut self, trail: Arc<Trail>) -> Self {
+        self.trail = Some(trail);
+        self
+    }
+
     fn admit<B>(&self, request: &Request<B>) -> Result<Caller, Status> {
-        let refuse = |error| to_status(&error, &self.faults);
+        let (headers, path) = (request.headers(), request.uri().path());
+        let refuse = |error: ApiError, caller: Option<&ClientIdentity>| {
+            if let Some(trail) = &self.trail {
+                let action = audit_of(path).map_or("Authenticate", |(name, _)| name);
+                trail.count_at_gate(
+                    action,
+                    caller.map(|it| (it, bearer(headers).ok().flatten())),
+                    &error,
+                );
+            }
+            to_status(&error, &self.faults)
+        };
         // Authenticate first, so that an unauthenticated caller cannot discover which methods exist.
         let connection = request.extensions().get::<Authenticated<ClientConnection>>();
         let connection = connection.map(|authenticated| &authenticated.identity);
+        let mut verified = None;
         let mut caller = self
-            .caller(connection, request.headers(), request.uri().path())
+            .caller(connection, (headers, path), &mut verified)
             .map_err(|error| {
                 log_refusal(error.reason, &error.message);
-                refuse(error)
+                refuse(
+                    error,
+                    verified
+                        .as_ref()
+                        .or(connection.and_then(|it| it.certified.as_ref())),
+                )
             })?;
         if let Err(error) = self.readers.admit(&caller.recipients) {
             // Otherwise a recipient would keep, for lack of an instrument, the data that it must erase.
-            if caller.identity.role != Role::Recipient || !delivers_notices(request.uri().path()) {
-                return Err(refuse(error));
+            if caller.identity.role != Role::Recipient || !delivers_notices(path) {
+                return Err(refuse(error, Some(&caller.identity)));
             }
             caller.identity.is_transfer_blocked = true;
         }
-        let roles = (self.roles)(request.uri().path()).ok_or_else(super::status::no_such_method)?;
-        if roles.contains(&caller.identity.role) {
-            if let Some(impairment @ Impairment::Suspended { .. }) = self.health.impaired()
-                && is_chat(request.uri().path())
-            {
-                return Err(refuse(without_majority(&impairment)));
-            }
-            let is_starting = matches!(self.health.get(), HealthState::Starting(_));
-            if is_starting && !works_sealed(request.uri().path()) {
-                return Err(refuse(sealed()));
-            }
-            if reads_content(request.uri().path()) && !caller.identity.is_transfer_blocked {
-                self.readers.count(&caller.recipients);
-            }
-            return Ok(caller);
+        let roles = (self.roles)(path).ok_or_else(super::status::no_such_method)?;
+        self.authorise(&caller, roles, path)
+            .map_err(|error| refuse(error, Some(&caller.identity)))?;
+        Ok(caller)
+    }
+
+    fn authorise(&self, caller: &Caller, roles: &[Role], path: &str) -> ApiResult<()> {
+        if !roles.contains(&caller.identity.role) {
+            let names: Vec<&str> = roles.iter().map(|role| role.name()).collect();
+            let message = format!("this call needs the role {}", names.join(" or "));
+            return Err(ApiError::new(ErrorCode::PermissionDenied, "ROLE", message));
         }
-        let names: Vec<&str> = roles.iter().map(|role| role.name()).collect();
-        let message = format!("this call needs the role {}", names.join(" or "));
-        Err(refuse(ApiError::new(
-            ErrorCode::PermissionDenied,
-            "ROLE",
-            message,
-        )))
+        if let Some(impairment @ Impairment::Suspended { .. }) = self.health.impaired()
+            && is_chat(path)
+        {
+            return Err(without_majority(&impairment));
+        }
+        if matches!(self.health.get(), HealthState::Starting(_)) && !works_sealed(path) {
+            return Err(sealed());
+        }
+        if reads_content(path) && !caller.identity.is_transfer_blocked {
+            self.readers.count(&caller.recipients);
+        }
+        Ok(())
+    }
+
+    fn trace<B>(&self, request: &Request<B>, caller: &Arc<ClientIdentity>) -> Option<Arc<audit::Trace>> {
+        let path = request.uri().path();
+        let (trail, (name, audit)) = (self.trail.as_ref()?, audit_of(path)?);
+        Some(trail.trace(
+            (path, name, audit),
+            caller,
+            bearer(request.headers()).ok().flatten(),
+        ))
     }
 
     fn frame_check(&self, recipients: Vec<Recipient>) -> FrameCheck {
@@ -146,11 +184,12 @@ impl Gate {
         })
     }
 
+    /// Authenticates a caller. If it refuses a genuine token, `verified` gets that token's identity.
     fn caller(
         &self,
         connection: Option<&ClientConnection>,
-        headers: &HeaderMap,
-        path: &str,
+        (headers, path): (&HeaderMap, &str),
+        verified: &mut Option<ClientIdentity>,
     ) -> ApiResult<Caller> {
         let certified = connection.and_then(|connection| connection.certified.as_ref());
         let Some(token) = bearer(headers)? else {
@@ -165,7 +204,8 @@ impl Gate {
             None => self.issuer.as_ref().ok_or(TokenError::NoIssuer)?.verify(token)?,
         };
         from_token.key = certified.and_then(|certified| certified.key);
-        self.revoked.check(&from_token)?;
+        let mut refused = |_: &ApiError| *verified = Some(from_token.clone());
+        self.revoked.check(&from_token).inspect_err(&mut refused)?;
         if let Some(certified) = certified {
             // A cluster without an issuer accepts no connection without a certificate, and a console has the DPO's.
             let is_console = links.is_some() && certified.role == Role::Dpo;
@@ -176,7 +216,8 @@ impl Gate {
                     ..certified.clone()
                 },
                 &from_token,
-            )?;
+            )
+            .inspect_err(refused)?;
         }
         if let Some(connection) = connection {
             connection.token_verified.cancel();
@@ -278,6 +319,8 @@ where
     fn call(&mut self, mut request: Request<B>) -> Self::Future {
         match self.gate.admit(&request) {
             Ok(Caller { identity, recipients }) => {
+                let shared = Arc::new(identity.clone());
+                let audited = self.gate.trace(&request, &shared);
                 // Remove the token: no service needs it, and so none can log it.
                 request.headers_mut().remove(AUTHORIZATION);
                 trace::set_on_current(Attribute::Role(identity.role));
@@ -285,11 +328,11 @@ where
                     .then(|| self.gate.readers.revocation(recipients.clone()))
                     .flatten();
                 let check = refusal.is_some().then(|| self.gate.frame_check(recipients));
-                let mut revoked = self.gate.revoked.until_refused(identity.clone());
+                let mut revoked = self.gate.revoked.until_refused(shared);
                 request.extensions_mut().insert(identity);
                 let (deadline, faults) = (deadline(request.headers()), self.gate.faults.clone());
                 let result = respond(self.inner.call(request), deadline, faults.clone());
-                async move {
+                audit::during(audited.clone(), async move {
                     let result = tokio::select! {
                         biased;
                         error = &mut revoked => return Ok(to_status(&error, &faults).into_http()),
@@ -302,8 +345,8 @@ where
                         None => revoked,
                     };
                     let end = end.map(move |error| to_status(&error, &faults)).boxed();
-                    result.map(|response| until(response, end, check))
-                }
+                    result.map(|response| until(response, end, (check, audited)))
+                })
                 .boxed()
             }
             Err(status) => std::future::ready(Ok(status.into_http())).boxed(),
@@ -381,7 +424,7 @@ mod tests {
         claims["where"] = "de".into();
         let token = format!("Bearer {}", world.token(&claims));
         let headers = HeaderMap::from_iter([(AUTHORIZATION, token.parse().unwrap())]);
-        let caller = gate.caller(Some(&connection), &headers, "").unwrap();
+        let caller = gate.caller(Some(&connection), (&headers, ""), &mut None).unwrap();
         assert_eq!(caller.identity.role, Role::Subject);
         readers.count(&caller.recipients);
         assert_eq!(

@@ -1,6 +1,9 @@
-//! Which roles may call which methods. Access is denied by default, and every denial names the required role.
+//! Which roles may call which methods, and how the calls are audited. Access is denied by default, and every denial names the required role.
 
 use eunoe_types::Role;
+
+use self::Returns::{Other, Personal};
+use crate::audit_trail::Audit::{self, Always, ByDpo, Refusals, Urgent};
 
 /// All authenticated callers.
 const ALL: &[Role] = &Role::ALL;
@@ -45,231 +48,250 @@ const OBSERVERS: &[Role] = &[Role::Operator, Role::Platform];
 
 /// Roles that audit the cluster. The transparency log names no person.
 const AUDITORS: &[Role] = &[Role::Auditor, Role::Dpo, Role::Operator];
+/// Roles that read who did what in all tenants. Those whom it is about do not.
+const EVENT_READERS: &[Role] = &[Role::Auditor];
 
-/// A method and the roles that may call it.
-type Row = (&'static str, &'static [Role]);
+/// What a method returns.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Returns {
+    /// People's content, names or other data, so a call counts as a read from the caller's country.
+    Personal,
+    Other,
+}
+
+/// A method, the roles that may call it, and how it is audited.
+type Row = (&'static str, &'static [Role], Audit, Returns);
 
 /// Every method that a client can call, by service. A method without a row cannot be called.
 const METHODS: &[(&str, &[Row])] = &[
     (
         "eunoe.chat.v1.ChatService",
         &[
-            ("CreateConversation", SELF_SERVICE),
-            ("CreateConversations", WRITERS),
-            ("GetConversation", READERS),
-            ("ListConversations", READERS),
-            ("CloseConversation", AUTHORS),
-            ("AppendMessage", AUTHORS),
-            ("AppendMessages", WRITERS),
-            ("AppendAtomically", WRITERS),
-            ("StreamAppend", WRITERS),
-            ("GetMessage", READERS),
-            ("ListMessages", READERS),
-            ("EditMessage", WRITERS),
-            ("RedactMessage", WRITERS),
-            ("PutAttachment", AUTHORS),
-            ("GetAttachment", READERS),
-            ("TailConversation", READERS),
-            ("TailConversations", READERS),
-            ("Typing", READERS),
+            ("CreateConversation", SELF_SERVICE, Refusals, Other),
+            ("CreateConversations", WRITERS, Refusals, Other),
+            ("GetConversation", READERS, Refusals, Personal),
+            ("ListConversations", READERS, Refusals, Personal),
+            ("CloseConversation", AUTHORS, Refusals, Other),
+            ("AppendMessage", AUTHORS, Refusals, Other),
+            ("AppendMessages", WRITERS, Refusals, Other),
+            ("AppendAtomically", WRITERS, Refusals, Other),
+            ("StreamAppend", WRITERS, Refusals, Other),
+            ("GetMessage", READERS, Refusals, Personal),
+            ("ListMessages", READERS, Refusals, Personal),
+            ("EditMessage", WRITERS, Refusals, Other),
+            ("RedactMessage", WRITERS, Refusals, Other),
+            ("PutAttachment", AUTHORS, Refusals, Other),
+            ("GetAttachment", READERS, Refusals, Personal),
+            ("TailConversation", READERS, Refusals, Personal),
+            ("TailConversations", READERS, Refusals, Personal),
+            ("Typing", READERS, Refusals, Other),
         ],
     ),
     (
         "eunoe.desk.v1.DeskService",
         &[
-            ("ListInbox", STAFF),
-            ("WatchInbox", STAFF),
-            ("SearchMessages", READERS),
-            ("ReopenConversation", WRITERS),
-            ("AddParticipant", WRITERS),
-            ("RemoveParticipant", WRITERS),
-            ("AssignConversation", STAFF),
-            ("UpdateConversation", WRITERS),
-            ("MarkRead", READERS),
+            ("ListInbox", STAFF, Refusals, Personal),
+            ("WatchInbox", STAFF, Refusals, Personal),
+            ("SearchMessages", READERS, Refusals, Personal),
+            ("ReopenConversation", WRITERS, Refusals, Other),
+            ("AddParticipant", WRITERS, Refusals, Other),
+            ("RemoveParticipant", WRITERS, Refusals, Other),
+            ("AssignConversation", STAFF, Refusals, Other),
+            ("UpdateConversation", WRITERS, Refusals, Other),
+            ("MarkRead", READERS, Refusals, Personal),
         ],
     ),
     (
         "eunoe.erasure.v1.ErasureService",
         &[
-            ("RequestErasure", ERASERS),
-            ("GetErasure", ERASERS),
-            ("GetReceipt", ERASERS),
-            ("ListErasures", CASE_WORKERS),
-            ("WatchErasure", ERASERS),
-            ("CancelErasure", CASE_WORKERS),
+            ("RequestErasure", ERASERS, Urgent, Other),
+            ("GetErasure", ERASERS, Refusals, Other),
+            ("GetReceipt", ERASERS, Refusals, Other),
+            ("ListErasures", CASE_WORKERS, Refusals, Other),
+            ("WatchErasure", ERASERS, Refusals, Other),
+            ("CancelErasure", CASE_WORKERS, Always, Other),
         ],
     ),
     (
         "eunoe.policy.v1.PolicyService",
         &[
-            ("PutRetention", RULE_WRITERS),
-            ("ListRetentions", RULE_READERS),
-            ("PutProcessingPolicy", RULE_WRITERS),
-            ("GetProcessingPolicy", RULE_READERS),
-            ("PutReferenceRule", RULE_WRITERS),
-            ("ConfirmRestore", RULE_WRITERS),
-            ("ListTenants", TENANT_READERS),
-            ("ListUsage", OBSERVERS),
-            ("SetQuota", OPERATORS),
+            ("PutRetention", RULE_WRITERS, Always, Other),
+            ("ListRetentions", RULE_READERS, Refusals, Other),
+            ("PutProcessingPolicy", RULE_WRITERS, Always, Other),
+            ("GetProcessingPolicy", RULE_READERS, Refusals, Other),
+            ("PutReferenceRule", RULE_WRITERS, Always, Other),
+            ("ConfirmRestore", RULE_WRITERS, Always, Other),
+            ("ListTenants", TENANT_READERS, Refusals, Other),
+            ("ListUsage", OBSERVERS, Refusals, Other),
+            ("SetQuota", OPERATORS, Always, Other),
         ],
     ),
     (
         "eunoe.rights.v1.ConsentService",
         &[
-            ("GetNotice", NOTICE_READERS),
-            ("RecordNoticeShown", SELF_SERVICE),
-            ("RecordConsent", SELF_SERVICE),
-            ("StartConversation", SELF_SERVICE),
-            ("WithdrawConsent", ERASERS),
-            ("ListConsents", ERASERS),
+            ("GetNotice", NOTICE_READERS, Refusals, Other),
+            ("RecordNoticeShown", SELF_SERVICE, Refusals, Other),
+            ("RecordConsent", SELF_SERVICE, Refusals, Other),
+            ("StartConversation", SELF_SERVICE, Refusals, Other),
+            ("WithdrawConsent", ERASERS, ByDpo, Other),
+            ("ListConsents", ERASERS, ByDpo, Personal),
         ],
     ),
     (
         "eunoe.rights.v1.SubjectService",
         &[
-            ("GetSubject", ERASERS),
-            ("GetInventory", CASE_WORKERS),
-            ("ExportSubject", ERASERS),
-            ("RectifyMessage", WRITERS),
-            ("RestrictSubject", ERASERS),
-            ("LiftRestriction", CASE_WORKERS),
-            ("ObjectToPurpose", ERASERS),
-            ("CompletePurpose", CASE_WORKERS),
-            ("RecordDecision", WRITERS),
-            ("RequestReview", ERASERS),
-            ("SetAttributes", WRITERS),
-            ("GetAttributes", SELF_SERVICE),
-            ("LinkSubject", WRITERS),
-            ("FindSubjects", RULE_WRITERS),
-            ("DescribeSubject", ERASERS),
-            ("CreatePrivacyLink", ERASERS),
+            ("GetSubject", ERASERS, ByDpo, Other),
+            ("GetInventory", CASE_WORKERS, Refusals, Other),
+            ("ExportSubject", ERASERS, Always, Personal),
+            ("RectifyMessage", WRITERS, Refusals, Other),
+            ("RestrictSubject", ERASERS, ByDpo, Other),
+            ("LiftRestriction", CASE_WORKERS, Always, Other),
+            ("ObjectToPurpose", ERASERS, ByDpo, Other),
+            ("CompletePurpose", CASE_WORKERS, ByDpo, Other),
+            ("RecordDecision", WRITERS, Refusals, Other),
+            ("RequestReview", ERASERS, ByDpo, Other),
+            ("SetAttributes", WRITERS, Refusals, Other),
+            ("GetAttributes", SELF_SERVICE, Refusals, Personal),
+            ("LinkSubject", WRITERS, Refusals, Other),
+            ("FindSubjects", RULE_WRITERS, Always, Personal),
+            ("DescribeSubject", ERASERS, Always, Personal),
+            ("CreatePrivacyLink", ERASERS, Always, Other),
         ],
     ),
     (
         "eunoe.rights.v1.CaseService",
         &[
-            ("OpenCase", CASE_WORKERS),
-            ("ExtendCase", RULE_WRITERS),
-            ("CloseCase", RULE_WRITERS),
-            ("ListCases", CASE_WORKERS),
-            ("GetCase", CASE_WORKERS),
-            ("ConfirmIdentity", RULE_WRITERS),
+            ("OpenCase", CASE_WORKERS, Always, Other),
+            ("ExtendCase", RULE_WRITERS, Always, Other),
+            ("CloseCase", RULE_WRITERS, Always, Other),
+            ("ListCases", CASE_WORKERS, Refusals, Personal),
+            ("GetCase", CASE_WORKERS, Refusals, Personal),
+            ("ConfirmIdentity", RULE_WRITERS, Always, Other),
         ],
     ),
     (
         "eunoe.rights.v1.HoldService",
         &[
-            ("PlaceHold", RULE_WRITERS),
-            ("ReleaseHold", RULE_WRITERS),
-            ("ListHolds", RULE_WRITERS),
-            ("ListDeferredErasures", RULE_WRITERS),
+            ("PlaceHold", RULE_WRITERS, Always, Other),
+            ("ReleaseHold", RULE_WRITERS, Always, Other),
+            ("ListHolds", RULE_WRITERS, Refusals, Personal),
+            ("ListDeferredErasures", RULE_WRITERS, Refusals, Personal),
         ],
     ),
     (
         "eunoe.accountability.v1.RecipientService",
         &[
-            ("PullNotifications", RECEIVERS),
-            ("AckNotifications", RECEIVERS),
-            ("WaiveNotification", RULE_WRITERS),
-            ("WriteBack", RECEIVERS),
-            ("GetHandles", CASE_WORKERS),
-            ("ListRecipients", RULE_READERS),
+            ("PullNotifications", RECEIVERS, Refusals, Personal),
+            ("AckNotifications", RECEIVERS, Refusals, Other),
+            ("WaiveNotification", RULE_WRITERS, Always, Other),
+            ("WriteBack", RECEIVERS, Refusals, Other),
+            ("GetHandles", CASE_WORKERS, ByDpo, Other),
+            ("ListRecipients", RULE_READERS, Refusals, Other),
         ],
     ),
     (
         "eunoe.accountability.v1.LedgerService",
-        &[("ListAccesses", ERASERS), ("ListUnusualReaders", RULE_WRITERS)],
+        &[
+            ("ListAccesses", ERASERS, ByDpo, Personal),
+            ("ListUnusualReaders", RULE_WRITERS, Refusals, Personal),
+        ],
     ),
     (
         "eunoe.accountability.v1.BreachService",
         &[
-            ("OpenBreach", RULE_WRITERS),
-            ("UpdateBreach", RULE_WRITERS),
-            ("ListBreaches", RULE_WRITERS),
-            ("GetBreachReport", RULE_WRITERS),
-            ("ListAffected", RULE_WRITERS),
+            ("OpenBreach", RULE_WRITERS, Always, Other),
+            ("UpdateBreach", RULE_WRITERS, Always, Other),
+            ("ListBreaches", RULE_WRITERS, Refusals, Other),
+            ("GetBreachReport", RULE_WRITERS, Refusals, Other),
+            ("ListAffected", RULE_WRITERS, Always, Personal),
         ],
     ),
     (
         "eunoe.accountability.v1.DocumentService",
         &[
-            ("AddDocument", RULE_WRITERS),
-            ("RevokeDocument", RULE_WRITERS),
-            ("ListDocuments", REPORT_READERS),
+            ("AddDocument", RULE_WRITERS, Always, Other),
+            ("RevokeDocument", RULE_WRITERS, Always, Other),
+            ("ListDocuments", REPORT_READERS, Refusals, Other),
         ],
     ),
     (
         "eunoe.accountability.v1.ReportService",
         &[
-            ("GetRecordOfProcessing", REPORT_READERS),
-            ("GetEvidencePack", REPORT_READERS),
-            ("CheckTenant", REPORT_READERS),
+            ("GetRecordOfProcessing", REPORT_READERS, Refusals, Other),
+            ("GetEvidencePack", REPORT_READERS, Refusals, Other),
+            ("CheckTenant", REPORT_READERS, Refusals, Other),
         ],
     ),
     (
         "eunoe.audit.v1.AuditService",
         &[
-            ("GetCheckpoint", AUDITORS),
-            ("GetTile", AUDITORS),
-            ("GetPolicy", AUDITORS),
-            ("GetResidencyReport", AUDITORS),
-            ("ReplaceLogKey", OPERATORS),
+            ("GetCheckpoint", AUDITORS, Refusals, Other),
+            ("GetTile", AUDITORS, Refusals, Other),
+            ("GetPolicy", AUDITORS, Refusals, Other),
+            ("GetResidencyReport", AUDITORS, Refusals, Other),
+            ("ReplaceLogKey", OPERATORS, Always, Other),
+            ("ListAuditEvents", EVENT_READERS, Refusals, Other),
+            ("AnnounceExport", WRITERS, Always, Other),
         ],
     ),
     (
         "eunoe.cluster.v1.ClusterService",
         &[
-            ("GetStatus", OBSERVERS),
-            ("CheckCluster", OBSERVERS),
-            ("CheckStop", OBSERVERS),
-            ("ListNodes", OBSERVERS),
-            ("ListShards", OBSERVERS),
-            ("AddNode", OPERATORS),
-            ("PromoteNode", OPERATORS),
-            ("RemoveNode", OPERATORS),
-            ("SetNodeAddress", OPERATORS),
-            ("ChangeNodeKey", OPERATORS),
-            ("RevokeKey", OPERATORS),
-            ("RevokeTokens", OPERATORS),
-            ("ListRevocations", OPERATORS),
-            ("DrainNode", OPERATORS),
-            ("TransferLeader", OPERATORS),
-            ("SetReplicas", OPERATORS),
-            ("MoveReplica", OPERATORS),
-            ("SplitGroups", OPERATORS),
-            ("DescribeNode", OPERATORS),
-            ("RecoverGroup", OPERATORS),
-            ("DrainReplicas", OPERATORS),
-            ("DecommissionNode", OPERATORS),
-            ("Seal", OPERATORS),
-            ("Unseal", OPERATORS),
-            ("CreateBackup", OPERATORS),
-            ("ListBackups", OPERATORS),
-            ("DrillRestore", OPERATORS),
-            ("PruneBackups", OPERATORS),
-            ("DisableBackups", OPERATORS),
-            ("RotateRoot", OPERATORS),
-            ("ConfirmTime", OPERATORS),
-            ("SuspendNode", OPERATORS),
-            ("ReadmitNode", OPERATORS),
-            ("DeclareNode", OPERATORS),
-            ("RecordDocument", OPERATORS),
-            ("RecordSite", OPERATORS),
-            ("LimitDistance", OPERATORS),
-            ("RecordTransfer", OPERATORS),
+            ("GetStatus", OBSERVERS, Refusals, Other),
+            ("CheckCluster", OBSERVERS, Refusals, Other),
+            ("CheckStop", OBSERVERS, Refusals, Other),
+            ("ListNodes", OBSERVERS, Refusals, Other),
+            ("ListShards", OBSERVERS, Refusals, Other),
+            ("AddNode", OPERATORS, Always, Other),
+            ("PromoteNode", OPERATORS, Always, Other),
+            ("RemoveNode", OPERATORS, Always, Other),
+            ("SetNodeAddress", OPERATORS, Always, Other),
+            ("ChangeNodeKey", OPERATORS, Always, Other),
+            ("RevokeKey", OPERATORS, Urgent, Other),
+            ("RevokeTokens", OPERATORS, Urgent, Other),
+            ("ListRevocations", OPERATORS, Refusals, Other),
+            ("DrainNode", OPERATORS, Always, Other),
+            ("TransferLeader", OPERATORS, Always, Other),
+            ("SetReplicas", OPERATORS, Always, Other),
+            ("MoveReplica", OPERATORS, Always, Other),
+            ("SplitGroups", OPERATORS, Always, Other),
+            ("DescribeNode", OPERATORS, Refusals, Other),
+            ("RecoverGroup", OPERATORS, Always, Other),
+            ("DrainReplicas", OPERATORS, Always, Other),
+            ("DecommissionNode", OPERATORS, Always, Other),
+            ("Seal", OPERATORS, Urgent, Other),
+            ("Unseal", OPERATORS, Urgent, Other),
+            ("CreateBackup", OPERATORS, Always, Other),
+            ("ListBackups", OPERATORS, Refusals, Other),
+            ("DrillRestore", OPERATORS, Always, Other),
+            ("PruneBackups", OPERATORS, Always, Other),
+            ("DisableBackups", OPERATORS, Always, Other),
+            ("RotateRoot", OPERATORS, Always, Other),
+            ("ConfirmTime", OPERATORS, Always, Other),
+            ("SuspendNode", OPERATORS, Urgent, Other),
+            ("ReadmitNode", OPERATORS, Always, Other),
+            ("DeclareNode", OPERATORS, Always, Other),
+            ("RecordDocument", OPERATORS, Always, Other),
+            ("RecordSite", OPERATORS, Always, Other),
+            ("LimitDistance", OPERATORS, Always, Other),
+            ("RecordTransfer", OPERATORS, Always, Other),
         ],
     ),
     (
         "grpc.health.v1.Health",
-        &[("Check", ALL), ("List", ALL), ("Watch", ALL)],
+        &[
+            ("Check", ALL, Refusals, Other),
+            ("List", ALL, Refusals, Other),
+            ("Watch", ALL, Refusals, Other),
+        ],
     ),
     (
         "grpc.reflection.v1.ServerReflection",
-        &[("ServerReflectionInfo", ALL)],
+        &[("ServerReflectionInfo", ALL, Refusals, Other)],
     ),
     (
         "grpc.reflection.v1alpha.ServerReflection",
-        &[("ServerReflectionInfo", ALL)],
+        &[("ServerReflectionInfo", ALL, Refusals, Other)],
     ),
 ];
 
@@ -280,38 +302,6 @@ const WORK_SEALED: [&str; 4] = [
     "grpc.health.v1.Health",
     "grpc.reflection.v1.ServerReflection",
     "grpc.reflection.v1alpha.ServerReflection",
-];
-
-/// Methods that return people's content or names.
-const CONTENT: [&str; 7] = [
-    "GetConversation",
-    "ListConversations",
-    "GetMessage",
-    "ListMessages",
-    "GetAttachment",
-    "TailConversation",
-    "TailConversations",
-];
-
-/// Methods of the other services that return personal data.
-const PERSONAL: [&str; 17] = [
-    "rights.v1.CaseService/GetCase",
-    "rights.v1.SubjectService/FindSubjects",
-    "rights.v1.SubjectService/DescribeSubject",
-    "desk.v1.DeskService/MarkRead",
-    "desk.v1.DeskService/ListInbox",
-    "desk.v1.DeskService/WatchInbox",
-    "desk.v1.DeskService/SearchMessages",
-    "rights.v1.SubjectService/ExportSubject",
-    "rights.v1.SubjectService/GetAttributes",
-    "rights.v1.ConsentService/ListConsents",
-    "rights.v1.CaseService/ListCases",
-    "rights.v1.HoldService/ListHolds",
-    "rights.v1.HoldService/ListDeferredErasures",
-    "accountability.v1.RecipientService/PullNotifications",
-    "accountability.v1.LedgerService/ListAccesses",
-    "accountability.v1.LedgerService/ListUnusualReaders",
-    "accountability.v1.BreachService/ListAffected",
 ];
 
 /// Returns the name of the chat method with this path. Every chat method needs a quorum of a data group.
@@ -326,12 +316,9 @@ pub(super) fn is_chat(path: &str) -> bool {
         || path.starts_with("/eunoe.desk.v1.DeskService/")
 }
 
-/// Returns whether the method with this path reads content.
+/// Returns whether the method with this path reads personal data.
 pub(super) fn reads_content(path: &str) -> bool {
-    chat_method(path).is_some_and(|method| CONTENT.contains(&method))
-        || path
-            .strip_prefix("/eunoe.")
-            .is_some_and(|method| PERSONAL.contains(&method))
+    row(path).is_some_and(|(.., returns)| returns == Personal)
 }
 
 /// Returns whether the method with this path gives a recipient its notifications, or acknowledges them.
@@ -346,12 +333,20 @@ pub(super) fn works_sealed(path: &str) -> bool {
     service.is_some_and(|(service, _)| WORK_SEALED.contains(&service))
 }
 
-/// The roles that may call the method with this path (`/package.Service/Method`).
-pub fn roles(path: &str) -> Option<&'static [Role]> {
+fn row(path: &str) -> Option<Row> {
     let (service, method) = path.strip_prefix('/')?.split_once('/')?;
     let (_, methods) = METHODS.iter().find(|(name, _)| *name == service)?;
-    let (_, roles) = methods.iter().find(|(name, _)| *name == method)?;
-    Some(roles)
+    methods.iter().find(|(name, ..)| *name == method).copied()
+}
+
+/// The roles that may call the method with this path (`/package.Service/Method`).
+pub fn roles(path: &str) -> Option<&'static [Role]> {
+    row(path).map(|(_, roles, ..)| roles)
+}
+
+/// The name of the method with this path, and how it is audited.
+pub fn audit_of(path: &str) -> Option<(&'static str, Audit)> {
+    row(path).map(|(name, _, audit, _)| (name, audit))
 }
 
 #[cfg(test)]
@@ -384,6 +379,23 @@ mod tests {
     }
 
     #[test]
+    fn every_change_that_an_operator_or_a_dpo_can_make_has_an_event() {
+        let is_read = |name: &str| {
+            ["Get", "List", "Check", "Watch", "Describe", "Server"]
+                .iter()
+                .any(|it| name.starts_with(it))
+        };
+        for (name, roles, audit, _) in METHODS.iter().flat_map(|(_, rows)| *rows) {
+            for role in [Role::Operator, Role::Dpo]
+                .into_iter()
+                .filter(|role| roles.contains(role))
+            {
+                assert!(is_read(name) || audit.records(role), "{name}");
+            }
+        }
+    }
+
+    #[test]
     fn both_versions_of_reflection_are_open_to_all_roles() {
         for version in ["v1", "v1alpha"] {
             let path = format!("/grpc.reflection.{version}.ServerReflection/ServerReflectionInfo");
@@ -409,7 +421,7 @@ mod tests {
     #[test]
     fn content_is_for_platforms_agents_and_subjects_only() {
         let (_, chat) = METHODS[0];
-        for (method, roles) in chat {
+        for (method, roles, ..) in chat {
             for role in [Role::Dpo, Role::Auditor, Role::Operator] {
                 assert!(!roles.contains(&role), "{method}");
             }

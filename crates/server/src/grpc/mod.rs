@@ -34,7 +34,7 @@ pub use cluster::{Cluster, ClusterContext};
 pub use desk::Desk;
 pub use erasure::Erasures;
 pub use gate::{Gate, Gated, Roles};
-pub use methods::roles;
+pub use methods::{audit_of, roles};
 pub use policy::Policies;
 pub(crate) use response::past_deadline;
 pub use rights::Rights;

@@ -60,17 +60,29 @@ macro_rules! service {
                     Box::pin(async move {
                         let call = async {
                             let (_caller, _body) = ($crate::grpc::auth::caller(&request)?, request.into_inner());
+                            let written = $crate::audit_trail::trace::note_request(|| {
+                                service!(@encoded $request _body).unwrap_or_default()
+                            });
+                            if let Some(written) = written {
+                                written.await?;
+                            }
                             service!(
                                 @call this, _caller, _body, $method[$($subject)?][$($describe)?] $($handler $arguments)?
                             )
                         };
-                        $crate::grpc::status::respond(call.await, &this.faults)
+                        let response: tonic::Response<service!(@response $response)> =
+                            $crate::grpc::status::respond(call.await, &this.faults)?;
+                        let _message = response.get_ref();
+                        $crate::audit_trail::trace::note_response(|| service!(@encoded $response *_message));
+                        Ok(response)
                     })
                 }
                 start(self, request)
             }
         )*}
     };
+    (@encoded [$message:ident] $value:expr) => { None::<Vec<u8>> };
+    (@encoded $message:ident $value:expr) => { Some(prost::Message::encode_to_vec(&$value)) };
     (@request [$message:ident]) => { tonic::Streaming<proto::$message> };
     (@request $message:ident) => { proto::$message };
     (@response [$message:ident]) => { $crate::grpc::service::ResponseStream<proto::$message> };

@@ -11,6 +11,8 @@ use tonic::{Code, Response, Status};
 use tonic_types::ErrorDetails;
 use tonic_types::StatusExt as _;
 
+use crate::audit_trail::trace;
+
 const DOMAIN: &str = "eunoe";
 /// The response header with the leader's client address, set if another node leads.
 pub(crate) const LEADER: &str = "eunoe-leader";
@@ -46,6 +48,7 @@ pub(super) fn respond<T>(result: ApiResult<impl Reply<T>>, faults: &Faults) -> R
 /// Converts an error into a status. An error that carries a fault shuts the node down.
 pub fn to_status(error: &ApiError, faults: &Faults) -> Status {
     metrics::count_refusal(error.reason);
+    trace::note_error(error);
     if let Some(fault) = &error.fault {
         faults.raise(fault);
     }

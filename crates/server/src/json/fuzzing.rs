@@ -2,7 +2,8 @@
 
 use eunoe_types::fuzzing::Bytes;
 
-use super::{descriptors, message};
+use super::message;
+use crate::descriptors;
 
 /// Returns whether an append converts to protobuf and back.
 pub(crate) fn is_append(json: &Bytes) -> bool {

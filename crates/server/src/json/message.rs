@@ -186,8 +186,8 @@ impl<'de> Visitor<'de> for Shape<'_> {
 mod tests {
     use eunoe_proto::chat::AppendMessageRequest;
 
-    use super::super::descriptors::POOL;
     use super::*;
+    use crate::descriptors::POOL;
 
     fn append(json: &str) -> ApiResult<Vec<u8>> {
         let descriptor = POOL.get_message_by_name("eunoe.chat.v1.AppendMessageRequest");

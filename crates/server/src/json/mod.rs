@@ -1,7 +1,6 @@
 //! JSON, server-sent events and the Connect protocol on the client listener (ADR 34). Calls are translated to
 //! gRPC from the descriptors alone, so the gate and the services see ordinary calls.
 
-mod descriptors;
 mod error;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;

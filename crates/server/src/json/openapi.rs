@@ -6,7 +6,7 @@ use prost_reflect::{
 };
 use serde_json::{Map, Value, json};
 
-use super::descriptors::POOL;
+use crate::descriptors::POOL;
 use crate::grpc::roles;
 
 const ERROR: &str = "Error";

@@ -12,8 +12,8 @@ use tonic::codegen::http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYP
 use tonic::codegen::http::request::Parts;
 use tonic::codegen::http::{HeaderMap, HeaderValue, Method, StatusCode};
 
-use super::descriptors;
 use super::error::status;
+use crate::descriptors;
 
 /// The longest timeout that gRPC's header can state in milliseconds, about 27 hours.
 const TIMEOUT_MS_MAX: u64 = 99_999_999;

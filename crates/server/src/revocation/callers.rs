@@ -49,7 +49,7 @@ impl RevokedCallers {
     }
 
     /// Completes with the error for a call in progress when [`check`](Self::check) starts to fail.
-    pub(crate) fn until_refused(&self, caller: ClientIdentity) -> BoxFuture<'static, ApiError> {
+    pub(crate) fn until_refused(&self, caller: Arc<ClientIdentity>) -> BoxFuture<'static, ApiError> {
         let (callers, mut changes) = (self.clone(), self.revocations.watch());
         Box::pin(async move {
             loop {

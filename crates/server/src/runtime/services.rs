@@ -43,12 +43,13 @@ use tonic_health::server::HealthReporter;
 
 use super::ledger_run;
 use super::network::NetworkStack;
+use crate::audit_trail::Trail;
 use crate::grpc::{self, Accountability, Audits, Chat, Cluster, Desk, Erasures, Gate, Policies, Rights};
 use crate::peer::PeerServer;
 use crate::revocation::RevokedCallers;
 use crate::serve::{GRACE, REQUEST_BYTES_MAX, client_server, peer_server, serve};
 use crate::telemetry::load;
-use crate::tls::{Acceptor, HandshakeLimits};
+use crate::tls::{Acceptor, ClientConnection, HandshakeLimits};
 use crate::transparency::audit::Audit;
 use crate::transparency::log::{self, TransparencyLog};
 use crate::transparency::publisher;
@@ -156,11 +157,14 @@ pub(super) async fn clients(
     shared.spawn(load::sample(Arc::clone(shared), log.clone()));
     let services = core.services(stop.clone())?;
     ledger_run::close_earlier(shared, &services.ledger);
-    let stores = (log, transparency_log, backups.clone());
+    let trail = Trail::open(shared).await?;
+    shared.spawn(Arc::clone(&trail).run());
+    let stores = (log, transparency_log, &trail, backups.clone());
     let served = client_service(core, services.clone(), network, stores, stop).await?;
     let service = async move {
         served.await?;
-        ledger_run::finish(shared, &services.ledger).await
+        let last_events = trail.stop(ledger_run::LAST_PROPOSAL);
+        tokio::join!(ledger_run::finish(shared, &services.ledger), last_events).0
     };
     let content = async {
         let Some(unsealed) = stop.run_until_cancelled(core.unseal()).await else {
@@ -223,12 +227,33 @@ fn gate(core: &Node, network: &NetworkStack, people: Arc<PolicyGate>) -> Gate {
     ))
 }
 
+fn client_acceptor(
+    shared: &NodeContext,
+    network: &NetworkStack,
+    trail: Arc<Trail>,
+) -> Result<Acceptor<ClientConnection>, NodeError> {
+    let limits = &shared.config.limits;
+    let handshakes = HandshakeLimits {
+        connections_max: limits.client_connections,
+        connections_per_address: limits.client_connections_per_address,
+        ..HandshakeLimits::default()
+    };
+    let (revocations, tokens) = (shared.directory.revocations(), network.issuer.is_some());
+    let acceptor = Acceptor::clients(&network.material, revocations, tokens, handshakes)?;
+    Ok(acceptor.on_refusal(move |reason| trail.count_handshake(reason)))
+}
+
 /// Opens the client listener and builds its services.
 async fn client_service(
     core: &Node,
     node: Services,
     network: &NetworkStack,
-    (log, transparency_log, backups): (&SegmentLog, &Arc<TransparencyLog>, Option<Arc<Backups>>),
+    (log, transparency_log, trail, backups): (
+        &SegmentLog,
+        &Arc<TransparencyLog>,
+        &Arc<Trail>,
+        Option<Arc<Backups>>,
+    ),
     stop: &CancellationToken,
 ) -> Result<Service, NodeError> {
     let shared = &core.shared;
@@ -255,23 +280,18 @@ async fn client_service(
         .max_encoding_message_size(2 * REQUEST_BYTES_MAX);
     let cluster = Cluster::new(super::cluster_context(core, &node.gate, log, backups)?);
     let cluster = ClusterServiceServer::new(cluster).max_decoding_message_size(REQUEST_BYTES_MAX);
-    let audit = AuditServiceServer::new(Audits::new(audit, shared.faults.clone()))
+    let audit = AuditServiceServer::new(Audits::new(audit, Arc::clone(trail), shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX);
     let reflection_v1 = reflection().build_v1().map_err(|_| NodeError::Panicked)?;
     let reflection_v1alpha = reflection().build_v1alpha().map_err(|_| NodeError::Panicked)?;
     let (reporter, health) = tonic_health::server::health_reporter();
     shared.spawn(report_health(Arc::clone(shared), reporter));
 
-    let limits = &shared.config.limits;
-    let handshakes = HandshakeLimits {
-        connections_max: limits.client_connections,
-        connections_per_address: limits.client_connections_per_address,
-        ..HandshakeLimits::default()
-    };
-    let (revocations, tokens) = (shared.directory.revocations(), network.issuer.is_some());
-    let acceptor = Acceptor::clients(&network.material, revocations, tokens, handshakes)?;
+    let acceptor = client_acceptor(shared, network, Arc::clone(trail))?;
     let listener = listen(shared.config.listen.client).await?;
-    let gate = gate(core, network, node.gate).with_links(node.requests);
+    let gate = gate(core, network, node.gate)
+        .with_links(node.requests)
+        .auditing(Arc::clone(trail));
     let services = with_accountability(with_rights(Routes::new(health), rights), accountability)
         .add_service(reflection_v1)
         .add_service(reflection_v1alpha)
@@ -282,7 +302,7 @@ async fn client_service(
         .add_service(policies)
         .add_service(cluster);
     let stop = stop.clone().cancelled_owned();
-    let (streams, web) = (limits.streams_per_connection, &shared.config.web);
+    let (streams, web) = (shared.config.limits.streams_per_connection, &shared.config.web);
     if web.is_open() {
         let router = web_server(web, streams, gate).add_routes(services);
         let served = serve(

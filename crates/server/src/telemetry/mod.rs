@@ -30,7 +30,7 @@ use crate::tls::{TlsError, TlsMaterial};
 pub use calls::{CallBody, CallService, Calls};
 pub use log::{LogError, init};
 pub(crate) use prometheus::text;
-pub(crate) use refusals::log_refusal;
+pub(crate) use refusals::{is_due, log_refusal};
 
 /// Time allowed for flushing pending telemetry to the collector at shutdown.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);

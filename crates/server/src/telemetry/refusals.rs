@@ -30,14 +30,18 @@ impl Causes {
     }
 }
 
-/// Logs a refusal, unless its cause was logged recently. `cause` must not quote the credential.
-pub(crate) fn log_refusal(reason: &'static str, cause: &str) {
+/// Counts a cause. Unless it was logged recently, returns how often it has occurred since.
+pub(crate) fn is_due(cause: &str) -> Option<u64> {
     static CAUSES: Mutex<Causes> = Mutex::new(Causes(BTreeMap::new()));
-    let due = CAUSES
+    CAUSES
         .lock()
         .unwrap_or_else(PoisonError::into_inner)
-        .record(cause, Instant::now());
-    if let Some(times) = due {
+        .record(cause, Instant::now())
+}
+
+/// Logs a refusal, unless its cause was logged recently. `cause` must not quote the credential.
+pub(crate) fn log_refusal(reason: &'static str, cause: &str) {
+    if let Some(times) = is_due(cause) {
         tracing::warn!(reason, times, "refused a credential: {cause}");
     }
 }

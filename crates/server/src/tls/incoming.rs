@@ -90,6 +90,7 @@ pub struct Acceptor<I> {
     admit: Admit<I>,
     revocations: Revocations,
     eviction: EvictionSignal<I>,
+    on_refusal: Box<dyn Fn(&'static str) + Send + Sync>,
     limits: HandshakeLimits,
 }
 
@@ -197,6 +198,13 @@ impl<I: ConnectionIdentity> Acceptor<I> {
         self
     }
 
+    /// Also passes on the reason of each refused handshake.
+    #[must_use]
+    pub fn on_refusal(mut self, count: impl Fn(&'static str) + Send + Sync + 'static) -> Self {
+        self.on_refusal = Box::new(count);
+        self
+    }
+
     fn new(
         (material, revocations): (&TlsMaterial, &Revocations),
         limits: HandshakeLimits,
@@ -217,6 +225,7 @@ impl<I: ConnectionIdentity> Acceptor<I> {
             admit,
             revocations: revocations.clone(),
             eviction,
+            on_refusal: Box::new(drop),
             limits,
         })
     }
@@ -349,7 +358,7 @@ impl<I: ConnectionIdentity> Acceptor<I> {
         match TlsAcceptor::from(config).accept(tcp).into_fallible().await {
             Ok(stream) => Ok(stream),
             Err((error, tcp)) => {
-                refusal::report(&error, tcp).await;
+                refusal::report(&error, tcp, &*self.on_refusal).await;
                 Err(error)
             }
         }

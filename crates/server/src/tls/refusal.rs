@@ -15,12 +15,17 @@ use crate::telemetry::log_refusal;
 const LINGER: Duration = Duration::from_secs(1);
 
 /// Logs and counts a failed handshake, and closes its connection.
-pub(super) async fn report(error: &io::Error, mut tcp: TcpStream) {
+pub(super) async fn report(
+    error: &io::Error,
+    mut tcp: TcpStream,
+    pass_on: &(dyn Fn(&'static str) + Send + Sync),
+) {
     let Some((reason, cause)) = error.get_ref().and_then(|error| cause_of(error.downcast_ref()?)) else {
         return;
     };
     count(&metrics::HANDSHAKES_REFUSED, 1, &[Attribute::Reason(reason)]);
     log_refusal(reason, cause);
+    pass_on(reason);
     // In TLS 1.3 the client has already sent its request. Closing with that unread would reset the connection,
     // and the client would lose the alert.
     let drain = async {

@@ -1,6 +1,7 @@
 //! What files, memory and hostile calls must not reveal or change.
 
 pub(crate) mod attack;
+mod audit_events;
 pub(crate) mod bad_calls;
 mod blocked;
 mod canaries;

@@ -2,6 +2,7 @@
 //! data is untrusted until `eunoe verify` or the monitor has checked it.
 
 mod disproof;
+mod events;
 mod fetch;
 mod monitor;
 
@@ -40,6 +41,9 @@ pub(crate) enum AuditCommand {
 pub(crate) enum ClusterAuditCommand {
     /// Fetch a checkpoint of the transparency log
     Checkpoint,
+    /// Print the privileged calls and the refusals as JSON lines, oldest first (role auditor for all tenants). With
+    /// --tenant, only that tenant's
+    Events(events::EventsArgs),
     /// Copy the transparency log into a directory, in C2SP tlog-tiles layout. Existing tiles are kept
     Fetch {
         /// Destination directory
@@ -75,6 +79,7 @@ pub(crate) async fn run(global: &Global, command: AuditCommand) -> Result<(), Fa
     let client = auditor_client(global).await?;
     match command {
         ClusterAuditCommand::Checkpoint => output::bytes(client.audit().checkpoint().await?.as_bytes()),
+        ClusterAuditCommand::Events(args) => events::print(global, &client, args).await,
         ClusterAuditCommand::Fetch { directory, new_max } => {
             fetch::fetch(global, &client, &directory, new_max).await
         }

@@ -78,6 +78,7 @@ struct Export {
 
 impl Export {
     async fn write_all(&mut self) -> Result<(), Failure> {
+        self.client.audit().announce_export().await?;
         if self.purpose.is_none() {
             self.exempt = exceptions::exempt_purposes(&self.client).await?;
         }

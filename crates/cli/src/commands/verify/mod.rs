@@ -1,6 +1,7 @@
 //! `eunoe verify …`: verifies evidence offline. It contacts no server and reports which clause failed.
 
 mod annex;
+mod events;
 mod evidence;
 mod machine;
 
@@ -76,6 +77,8 @@ pub(crate) enum VerifyCommand {
     Machine(MachineArgs),
     /// Verify an evidence pack that `eunoe evidence` wrote
     Evidence(VerifyEvidenceArgs),
+    /// Verify audit events against a copy of the transparency log. Detects a changed, missing or reordered batch
+    Events(events::EventsArgs),
 }
 
 /// Runs the subcommand.
@@ -91,6 +94,7 @@ pub(crate) fn run(global: &Global, command: VerifyCommand) -> Result<(), Failure
             policy,
             within,
         } => residency::verify(global, &report, &policy, within),
+        VerifyCommand::Events(args) => events::run(global, &args),
         VerifyCommand::Machine(args) => machine::verify(global, &args),
         VerifyCommand::Evidence(arguments) => evidence::run(global, arguments),
         VerifyCommand::Receipt {

@@ -42,6 +42,17 @@ impl AuditService for LogServer {
         unused()
     }
 
+    async fn list_audit_events(
+        &self,
+        _: Request<ListAuditEventsRequest>,
+    ) -> RpcResult<ListAuditEventsResponse> {
+        unused()
+    }
+
+    async fn announce_export(&self, _: Request<AnnounceExportRequest>) -> RpcResult<AnnounceExportResponse> {
+        unused()
+    }
+
     async fn replace_log_key(&self, _: Request<ReplaceLogKeyRequest>) -> RpcResult<ReplaceLogKeyResponse> {
         unused()
     }

@@ -23,7 +23,7 @@ use super::residency::placement;
 use super::retention::passed_of;
 use super::row::{GenesisRow, NodeRow, frontier_key, version_key};
 use super::transparency::log_key::LogKeyRow;
-use super::{EpochRow, Gap, ReinstatedRow, ReplicaTable, Run, SuspensionRow};
+use super::{AuditBatch, AuditHead, EpochRow, Gap, ReinstatedRow, ReplicaTable, Run, SuspensionRow};
 use crate::invariant::Invariant as Rule;
 use crate::invariant::checks::{Pass, Unchecked, part, related_row, row_exists};
 use crate::{CLUSTER_VERSION, Capability, StateView, table};
@@ -96,8 +96,7 @@ pub(crate) fn check_row(
         table::RECORD..=table::LOGGED => rights::check_row(pass, view, key, value)?,
         // Encrypted pages cannot be checked. The other tables have empty or unstructured values.
         table::PAGE | table::SEAL | table::DOCUMENT | table::SINK | table::CLAIMS | table::TRANSFER => {}
-        table::LEDGER_RUN => drop(Run::of_row(key, value)?),
-        table::LEDGER_GAP => drop(Gap::of_row(key, value)?),
+        table::LEDGER_RUN..=table::AUDIT_HEAD => accountability(pass, view, key, value)?,
         _ => check_epoch_row(pass, view, key, value)?,
     }
     // Only staged pages can exist before genesis.
@@ -124,6 +123,17 @@ fn check_epoch_row(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u
         table::EXPORT => epochs::export(pass, view, value),
         _ => Err(Unchecked::Malformed),
     }
+}
+
+/// Checks a row of the ledger's gaps or of the audit events.
+fn accountability(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {
+    match key.first().copied().unwrap_or_default() {
+        table::LEDGER_RUN => drop(Run::of_row(key, value)?),
+        table::LEDGER_GAP => drop(Gap::of_row(key, value)?),
+        table::AUDIT_BATCH => log::named_leaf(pass, view, AuditBatch::of_row(key, value)?.0)?,
+        _ => drop(AuditHead::decode(value)?),
+    }
+    Ok(())
 }
 
 fn genesis(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Result<(), Unchecked> {

@@ -138,7 +138,7 @@ impl Event {
         index::add_entry(txn, index, &leaf)
     }
 
-    /// Appends an event about one key and returns its leaf index.
+    /// Appends an event that is no cluster event, such as one about a key, and returns its leaf index.
     pub(crate) fn record_key_event(self, txn: &mut Txn<'_>) -> Result<u64, Fault> {
         record(txn, self.finish())
     }

@@ -1,5 +1,6 @@
 //! Tests of the control state machine.
 
+mod audit_events;
 mod backup_rule;
 mod backups;
 mod custody;

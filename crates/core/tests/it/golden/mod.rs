@@ -4,6 +4,7 @@
 
 mod addresses;
 mod admission;
+mod audit_events;
 mod backup_rule;
 mod control_commands;
 mod control_rows;

@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use eunoe_evidence::{TileKind, decode_entries, tiles_between};
 use eunoe_proto::chat::{
     ListConversationsRequest, ListConversationsResponse, ListMessagesRequest, ListMessagesResponse,
 };
 use eunoe_proto::cluster::{GetStatusRequest, GetStatusResponse};
 use eunoe_proto::erasure::ListErasuresRequest;
 use eunoe_proto::policy::ListRetentionsRequest;
+use eunoe_tests::cluster::Cluster;
 use prost::Message;
 use tonic::Status;
 
@@ -53,10 +55,8 @@ impl State {
                 .await;
             let status = members(GetStatusResponse::decode(single_response(status)).unwrap());
             state.0.insert(format!("node {}: members", node + 1), status);
-            let log = head_of_log(&world.cluster, view.node as u64).await;
-            state
-                .0
-                .insert(format!("node {}: log", node + 1), log.join(" ").into_bytes());
+            let log = entries_of_log(&world.cluster, view.node as u64).await;
+            state.0.insert(format!("node {}: log", node + 1), log);
         }
         state
     }
@@ -76,6 +76,21 @@ impl State {
     pub(super) fn len(&self) -> usize {
         self.0.len()
     }
+}
+
+/// Returns a node's transparency log without the batches of audit events, which record the bad calls.
+async fn entries_of_log(cluster: &Cluster, node: u64) -> Vec<u8> {
+    let (size, mut kept) = (head_of_log(cluster, node).await[1].parse().unwrap(), Vec::new());
+    for tile in tiles_between(0, size).filter(|tile| tile.kind() == TileKind::Entries) {
+        let (_, bundle) = cluster.admin_get(node, &format!("/log/{tile}")).await;
+        let entries = decode_entries(&tile, &bundle).unwrap().into_iter();
+        kept.extend(
+            entries
+                .filter(|entry| !entry.ends_with(br#""t":"eunoe/audit@v1"}"#))
+                .flatten(),
+        );
+    }
+    kept
 }
 
 fn single_response(result: Result<Vec<Bytes>, Status>) -> Bytes {

@@ -109,6 +109,7 @@ impl ExposureModel {
             | Command::ApproveNode(_)
             | Command::Rights(_)
             | Command::Ledger(_)
+            | Command::Audit(_)
             | Command::Egress(_) => {}
         }
     }
