@@ -4,6 +4,7 @@ mod annex;
 mod events;
 mod evidence;
 mod machine;
+mod requirements;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -57,6 +58,8 @@ pub(crate) enum VerifyCommand {
         purged: bool,
         #[command(flatten)]
         annex: AnnexArgs,
+        #[command(flatten)]
+        requirements: requirements::Requirements,
     },
     /// Verify a residency report. Checks that it contains exactly the log's entries on the location of nodes
     /// and copies, and reports what they do and do not prove
@@ -104,6 +107,7 @@ pub(crate) fn run(global: &Global, command: VerifyCommand) -> Result<(), Failure
             nonce,
             purged,
             annex,
+            requirements,
         } => {
             let ticket = ticket.as_deref().map(read_ticket).transpose()?;
             let policy = read_policy(&policy)?;
@@ -117,6 +121,7 @@ pub(crate) fn run(global: &Global, command: VerifyCommand) -> Result<(), Failure
                 require_complete: annex.require_complete,
             };
             let verified = VerifiedReceipt::of(&receipt, &policy, checks)?;
+            requirements.check(&verified.verdict, &policy)?;
             output::result(global.output, &verified.json(), || verified.text())?;
             match verified.verdict.facts.grade {
                 Grade::Full | Grade::Threshold => Ok(()),

@@ -9,7 +9,7 @@ use eunoe_proto::accountability::Finding;
 use eunoe_proto::cluster::{CheckClusterResponse, GetStatusResponse as Status, Node, NodeState, Survival};
 use eunoe_rights::accountability::reports::finding::Check;
 
-use super::{Cluster, authorities, quorum_checks, replicas};
+use super::{Cluster, authorities, quorum_checks, receipt_checks, replicas};
 
 /// Clock offset from which a node gets a warning.
 const OFFSET_MS: u64 = 5_000;
@@ -278,13 +278,15 @@ impl Cluster {
         let survival = status.survival.clone().unwrap_or_default();
         let fenced = self.control().with_view(control::oldest_fence)??;
         let fence_age_ms = fenced.map_or(0, |time| env::now().0.saturating_sub(time.0));
+        let config = &self.context.shared.config;
         let findings = [
             nodes(&status),
             quorum_checks::groups(&status),
             replicas::check(&status),
             disks(&status),
             quorum_checks::root(&status),
-            vaults(&status, self.context.shared.config.development),
+            vaults(&status, config.development),
+            receipt_checks::check(members(&status), &config.audit, config.development),
             authorities::check(members(&status)),
             backups(&status, &survival, env::now().0),
             clocks(&status),

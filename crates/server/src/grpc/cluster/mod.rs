@@ -10,6 +10,7 @@ mod description;
 mod drains;
 mod members;
 mod quorum_checks;
+mod receipt_checks;
 mod recovery;
 mod replicas;
 mod residency;

@@ -207,6 +207,18 @@ async fn assert_receipts_verify(
         assert_eq!(code, Some(0), "{kind}: {output}");
         assert!(output.contains(kind), "{output}");
     }
+    for (option, clause) in [
+        (&["--min-strength", "file"][..], "strength"),
+        (&["--require-witness"], "witness"),
+    ] {
+        let (code, output) = files.verify_with(cluster, &receipts[0].0, option).await;
+        assert!(
+            code == Some(3)
+                && output.contains(&format!("\"clause\":\"{clause}\""))
+                && !output.contains("\"valid\":true"),
+            "{output}"
+        );
+    }
     // The ticket proves whom the erasure was about. It does not match another erasure's receipt.
     let (code, output) = files.verify(cluster, &receipts[0].0, Some(ticket)).await;
     assert_eq!(code, Some(0), "{output}");

@@ -79,6 +79,8 @@ async fn receipt_is_issued_once_the_required_witness_has_cosigned() {
     let (code, printed) = files.verify(&cluster, &receipt, None).await;
     assert_eq!(code, Some(0), "{printed}");
     assert!(printed.contains("witness-1"), "{printed}");
+    let required = ["--require-witness", "--min-strength", "test"];
+    assert_eq!(files.verify_with(&cluster, &receipt, &required).await.0, Some(0));
 
     // The witness treats a log with a new key as unknown until it is configured with that key. Until then, no
     // receipt satisfies the policy.
