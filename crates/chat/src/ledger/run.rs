@@ -21,6 +21,9 @@ const INTERVAL: Duration = Duration::from_secs(60);
 /// An access gets its time shortly before it is in the buffer.
 const MARGIN_MS: u64 = 2_000;
 
+/// A process may have served until its next mark was due, although the clock of its successor shows an earlier time.
+const GAP_MS_MIN: u64 = 70_000;
+
 /// What this process has recorded of its run.
 pub(crate) struct Marker {
     /// No access may be older than this, which is the last mark. The maximum before the first, and after the close.
@@ -99,7 +102,8 @@ impl AccessLedger {
         self.now().0 >= self.marker.allowed_from.load(Ordering::Acquire)
     }
 
-    fn records_gaps(&self) -> ApiResult<bool> {
+    /// Whether the cluster's version has gaps, as far as this node knows.
+    pub fn records_gaps(&self) -> ApiResult<bool> {
         Ok(self
             .context
             .groups
@@ -161,14 +165,20 @@ impl AccessLedger {
             groups.control().read_barrier(BARRIER_TIMEOUT).await?;
         }
         let leads = groups.control().leadership().is_leader;
-        for (run, _) in groups.control().with_view(control::open_runs)?? {
+        for (run, since) in groups.control().with_view(control::open_runs)?? {
             let is_removed = leads
                 && !groups
                     .control()
                     .with_view(|view| control::is_admitted(view, run.node))??;
             if is_removed || (run.node == own.node && run != own) {
-                self.propose(LedgerCommand::End(run, groups.clock().start_of_wait()))
-                    .await?;
+                self.propose(LedgerCommand::End(
+                    run,
+                    groups
+                        .clock()
+                        .start_of_wait()
+                        .max(TimeMs(since.0.saturating_add(GAP_MS_MIN))),
+                ))
+                .await?;
             }
         }
         if is_awaited {
@@ -190,5 +200,36 @@ impl AccessLedger {
     /// Records that a process of this node has stored all of its run.
     pub async fn close_run(&self, boot: BootId) -> ApiResult<()> {
         self.propose(LedgerCommand::Close(self.run_of(boot))).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_period_has_the_gaps_that_overlap_it() {
+        let gaps = vec![
+            (Some(NodeId(1)), TimeMs(10), Some(TimeMs(20))),
+            (Some(NodeId(2)), TimeMs(30), None),
+        ];
+        let flushed = Flushed {
+            unconfirmed: Vec::new(),
+            gaps,
+        };
+        for (from, to, nodes) in [
+            (0, Some(9), &[][..]),
+            (0, Some(10), &[1]),
+            (20, None, &[1, 2]),
+            (21, Some(29), &[]),
+            (99, None, &[2]),
+        ] {
+            let found = flushed.gaps(TimeMs(from), to.map(TimeMs));
+            assert_eq!(
+                Vec::from_iter(found.iter().map(|gap| gap.node_id)),
+                nodes,
+                "{from}"
+            );
+        }
     }
 }

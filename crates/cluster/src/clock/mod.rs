@@ -4,3 +4,5 @@
 pub mod cluster_clock;
 pub mod readings;
 pub(crate) mod track;
+
+pub use track::TOLERANCE_MS;

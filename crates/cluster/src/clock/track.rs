@@ -9,7 +9,7 @@ const MINUTE_MS: i64 = 60_000;
 const DAY_MS: i64 = 24 * 60 * MINUTE_MS;
 /// How far wall clocks may be from the confirmed time and still count as confirmed. It covers the age of the
 /// stored time and a short stop of all nodes.
-pub(crate) const TOLERANCE_MS: i64 = 15 * MINUTE_MS;
+pub const TOLERANCE_MS: i64 = 15 * MINUTE_MS;
 /// A larger change of the majority's clock is a jump.
 const JUMP_MS: i64 = MINUTE_MS;
 /// How long the majority's clock must run without a jump to be confirmed without an operator.

@@ -74,9 +74,10 @@ const OF_STORAGE: [&str; 2] = [
 ];
 const OF_UNSPLIT_ROOT: &str = "The root key of this cluster is not split, so a disk that has a node's key store \
      can decrypt everything. The figures count every person and conversation. A backup alone decrypts nothing.";
-const OF_LEDGER: [&str; 3] = [
+const OF_LEDGER: [&str; 4] = [
     "People who have since been erased are not counted, because their entries in the access ledger were erased \
      with them. Only the number of requests to erase a person remains.",
+    "A crash before cluster version 17 is not known as a gap, and lost the reads and changes of its last seconds.",
     "A change that failed after its checks, or an erasure that was cancelled or deferred, may be counted.",
     "The figures do not show what the credentials added, changes to the tenant's rules, or what other systems \
      passed on.",
@@ -187,7 +188,7 @@ impl AccountabilityService {
         let since = breach
             .since_time
             .filter(|_| breach.scope() != BreachScope::Recipient);
-        let since = stored_time(since).max(self.rights.ledger_start(tenant)?);
+        let since = stored_time(since).max(self.rights.gaps_start(tenant)?);
         Ok(flushed.gaps(since, breach.until_time.map(|_| stored_time(breach.until_time))))
     }
 
@@ -210,7 +211,7 @@ impl AccountabilityService {
         let oldest = oldest
             .first()
             .map_or(TimeMs(0), |key| TimeMs(0).after_days(key.bucket.day.0));
-        let start = self.rights.ledger_start(tenant)?.max(oldest);
+        let start = stored_time(self.rights.policy_version(tenant, 1)?.put_time).max(oldest);
         let mut gaps = Vec::new();
         if breach.scope() == BreachScope::Recipient {
             gaps.push(format!(

@@ -74,7 +74,7 @@ impl Export {
         }
         let flushed = self.rights.ledger.flush_all_ledgers().await?;
         self.summary.accesses_unconfirmed = !flushed.unconfirmed.is_empty();
-        Ok(flushed.gaps(self.rights.ledger_start(self.subject.tenant)?, None))
+        Ok(flushed.gaps(self.rights.gaps_start(self.subject.tenant)?, None))
     }
 
     /// Sends the person's access ledger, without the readers' names.

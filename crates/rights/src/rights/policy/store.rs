@@ -2,8 +2,9 @@
 
 use eunoe_chat::gate::permit::is_paused;
 use eunoe_chat::records::{retry_conflicts, unchanged};
-use eunoe_chat::wire::{bounded, timestamp};
+use eunoe_chat::wire::{bounded, stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::clock::TOLERANCE_MS;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_core::{Capability, control};
 use eunoe_proto::policy::{
@@ -12,7 +13,7 @@ use eunoe_proto::policy::{
     PutReferenceRuleRequest, PutReferenceRuleResponse, Recipient, ReferenceRule,
 };
 use eunoe_proto::record::Settings;
-use eunoe_types::{ErrorCode, Kid, TenantId};
+use eunoe_types::{ErrorCode, Kid, TenantId, TimeMs};
 
 use super::validate::validate;
 use super::{floors, former};
@@ -263,11 +264,11 @@ impl RightsService {
             .value)
     }
 
-    /// Returns when a tenant with a policy got its first, and with it an access ledger.
-    pub(crate) fn ledger_start(&self, tenant: Kid) -> ApiResult<eunoe_types::TimeMs> {
-        Ok(eunoe_chat::wire::stored_time(
-            self.policy_version(tenant, 1)?.put_time,
-        ))
+    /// Returns from when a gap of the access ledger can concern a tenant with a policy. A clock may have gone back since
+    /// its first one, unnoticed within the cluster's tolerance.
+    pub(crate) fn gaps_start(&self, tenant: Kid) -> ApiResult<TimeMs> {
+        let start = stored_time(self.policy_version(tenant, 1)?.put_time);
+        Ok(TimeMs(start.0.saturating_add_signed(-TOLERANCE_MS)))
     }
 
     /// Returns a page of the names of all tenants.

@@ -192,6 +192,10 @@ fn every_served_read_has_an_entry_or_lies_in_a_gap() {
         ..Options::default()
     };
     let coverage = assert_no_violations(1..7, options);
+    // The clocks are behind after a restart of one node or of all, or go back to before the tenant's policy.
+    for seed in [80, 257, 99] {
+        assert_no_violations(seed..seed + 1, options);
+    }
     assert!(coverage.times(Event::ReadInGap) > 0, "{coverage}");
 }
 

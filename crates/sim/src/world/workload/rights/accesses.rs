@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::wire::stored_time;
+use eunoe_cluster::api_error::ApiError;
 use eunoe_core::placement::Country;
 use eunoe_proto::accountability::{LedgerGap, ListAccessesRequest, ListAccessesResponse};
 use eunoe_types::TimeMs;
@@ -60,6 +61,12 @@ async fn read(workload: &mut Workload, case: &Case, country: Country) -> Option<
     let (node, case) = (workload.node(), case.clone());
     let result = workload.caller.call_services(node, move |services| {
         boxed(async move {
+            // A new cluster takes a moment to reach its version.
+            services
+                .ledger
+                .records_gaps()?
+                .then_some(())
+                .ok_or_else(|| ApiError::internal("too early"))?;
             let (received, country) = (services.ledger.now(), Some(country));
             let caller = Caller {
                 country,
@@ -67,7 +74,8 @@ async fn read(workload: &mut Workload, case: &Case, country: Country) -> Option<
             };
             case.read(&services, (&names::tenant(TENANT), &caller), Purpose::Support)
                 .await?;
-            Ok((received, services.ledger.now()))
+            let answered = services.ledger.now();
+            Ok((received.min(answered), received.max(answered)))
         })
     });
     let period = result.await.ok()??.ok()?;
