@@ -15,6 +15,10 @@ use crate::system::Failure;
 const CONVERSATIONS: usize = 30_000;
 const MESSAGES: usize = 1_000_000;
 const INTERVALS: u32 = 10;
+/// Not the nodes' disk, where no real destination is, and where its syncs would delay those of the Raft log.
+const DESTINATION: &str = "/dev/shm";
+/// The intervals of the run without backups.
+const BASELINE_INTERVALS: u32 = 3;
 const WARM_UP: Duration = Duration::from_secs(20);
 
 /// What the backups did under load.
@@ -64,7 +68,10 @@ pub(crate) async fn run(plan: &Plan) -> Result<(), Failure> {
         setting("EUNOE_BENCH_INTERVAL", 60),
         setting("EUNOE_BENCH_RATE", 1_000) as f64,
     );
-    let (interval, dir) = (Duration::from_secs(seconds as u64), tempfile::tempdir()?);
+    let (interval, dir) = (
+        Duration::from_secs(seconds as u64),
+        tempfile::tempdir_in(DESTINATION)?,
+    );
     let mut cluster = Cluster::start(plan.live_setup()).await;
     let history = setting("EUNOE_BENCH_MESSAGES", MESSAGES).div_ceil(CONVERSATIONS) as u64;
     let population = Population::create(&cluster, CONVERSATIONS, history).await?;
@@ -73,7 +80,7 @@ pub(crate) async fn run(plan: &Plan) -> Result<(), Failure> {
     cluster.start_again().await;
     let chat = population.subscribe(&cluster, Subscribers::Feeds).await?;
     chat.run(rate, WARM_UP).await?;
-    let without = p99(chat.run(rate, interval * INTERVALS).await?)?;
+    let without = p99(chat.run(rate, interval * BASELINE_INTERVALS).await?)?;
     drop(chat);
 
     cluster.stop().await;

@@ -20,6 +20,8 @@ use crate::{BackupError, Destination, Header, Part, SetManifest};
 
 /// The size of each read, upload and download. S3 does not accept parts smaller than 5 MiB.
 const CHUNK_BYTES: usize = 8 << 20;
+/// The bytes that an upload copies and hashes before other tasks get a turn.
+const READ_BYTES: usize = 256 << 10;
 
 /// The state of a group to include in a backup set.
 #[derive(Clone, Copy, Debug)]
@@ -201,15 +203,19 @@ impl Destination {
     ) -> Result<(), BackupError> {
         let fault = |error| Fault::io(format!("read {}", from.display()), error);
         let mut source = File::open(from).await.map_err(fault)?;
+        source.set_max_buf_size(READ_BYTES);
         let mut target = BufWriter::with_capacity(self.store.clone(), to, CHUNK_BYTES);
         let mut hash = blake3::Hasher::new();
         loop {
             let mut chunk = BytesMut::with_capacity(CHUNK_BYTES);
-            while chunk.len() < CHUNK_BYTES && source.read_buf(&mut chunk).await.map_err(fault)? > 0 {}
+            while chunk.len() < CHUNK_BYTES
+                && let read @ 1.. = source.read_buf(&mut chunk).await.map_err(fault)?
+            {
+                hash.update(&chunk[chunk.len() - read..]);
+            }
             if chunk.is_empty() {
                 break;
             }
-            hash.update(&chunk);
             let bytes = chunk.len() as u64;
             if let Err(error) = target.put(chunk.freeze()).await {
                 return self.abort_upload(target, error.into()).await;

@@ -24,6 +24,8 @@ pub struct RocksOptions {
     /// Number of groups on this node, used to divide the open-file limit. More groups may be opened; each
     /// gets the same number of files.
     pub groups: u32,
+    /// Whether snapshots flush the memtables long before they are full, as scheduled backups do.
+    pub flushes_early: bool,
     /// Limit on open files. `None` uses half of the process limit, at most 10,000.
     pub open_files_max: Option<u32>,
 }
@@ -37,6 +39,7 @@ impl Default for RocksOptions {
             background_bytes_per_second: 256 << 20,
             background_threads: 2,
             groups: 5,
+            flushes_early: false,
             open_files_max: None,
         }
     }
@@ -141,7 +144,11 @@ impl RocksOptions {
         options.set_level_compaction_dynamic_level_bytes(true);
         // Every new table overlaps the whole level below, which each compaction rewrites. Wait until the new
         // data is about as large as that level.
-        options.set_level_zero_file_num_compaction_trigger(8);
+        // Small tables take longer to get there, and a backup uploads whatever a compaction writes.
+        let tables = if self.flushes_early { 16 } else { 8 };
+        options.set_level_zero_file_num_compaction_trigger(tables);
+        options.set_level_zero_slowdown_writes_trigger(tables + 12);
+        options.set_level_zero_stop_writes_trigger(tables + 28);
         options.set_target_file_size_base(32 << 20);
         options.set_max_bytes_for_level_base(128 << 20);
         options.set_max_background_jobs(self.background_threads.max(2));
