@@ -8,6 +8,7 @@ use eunoe_types::TimeMs;
 use tokio::time::Instant;
 
 use super::event::{Credential, Event};
+use super::rate::Rate;
 
 /// The kinds of call that are counted in full. As many again are counted by credential, and the rest together.
 const KINDS: usize = 256;
@@ -19,15 +20,14 @@ const PERIOD: Duration = Duration::from_secs(30);
 /// The counts since the last events were made.
 pub(super) struct Counters {
     counts: BTreeMap<Event, (TimeMs, TimeMs, u64)>,
-    /// Each event moves it on by [`PERIOD`], and none is made while it would be more than a burst ahead.
-    paid_until: Instant,
+    rate: Rate,
 }
 
 impl Counters {
     pub(super) fn new(now: Instant) -> Self {
         Self {
             counts: BTreeMap::new(),
-            paid_until: now,
+            rate: Rate::new(BURST, PERIOD, now),
         }
     }
 
@@ -52,13 +52,10 @@ impl Counters {
 
     /// Turns all counts into events, unless that would exceed the rate.
     pub(super) fn take_due(&mut self, now: Instant) -> Vec<AuditEvent> {
-        let paid_until =
-            self.paid_until.max(now) + PERIOD * u32::try_from(self.counts.len()).unwrap_or(BURST);
-        if paid_until > now + PERIOD * BURST {
-            return Vec::new();
+        match self.rate.allows(self.counts.len(), now) {
+            true => self.take(),
+            false => Vec::new(),
         }
-        self.paid_until = paid_until;
-        self.take()
     }
 
     /// Turns all counts into events.

@@ -6,6 +6,7 @@ mod event;
 mod json;
 mod list;
 mod message;
+mod rate;
 mod spool;
 pub(crate) mod trace;
 mod trail;

@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::data_dir::AUDIT_SPOOL_FILE;
@@ -9,20 +10,26 @@ use eunoe_cluster::env;
 use eunoe_cluster::node_error::NodeError;
 use eunoe_proto::record::AuditOutcome;
 use eunoe_proto::record::audit_spool_entry::Change;
-use eunoe_types::{Kid, TenantId, TimeMs};
+use eunoe_types::{Kid, Role, TenantId, TimeMs};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::counters::Counters;
 use super::event::Event;
+use super::rate::Rate;
 use super::spool::Spool;
 use crate::telemetry::is_due;
+
+const PLATFORM_BURST: u32 = 100_000;
+const PLATFORM_PERIOD: Duration = Duration::from_secs(10);
 
 /// Takes the events of one node.
 pub(crate) struct Trail {
     pub(super) shared: Arc<NodeContext>,
     pub(super) spool: Arc<Spool>,
     counters: Mutex<Counters>,
+    /// Limits the events of platforms, which one tenant could otherwise use to grow the control group.
+    of_platforms: Mutex<Rate>,
     calls: AtomicU64,
     /// Notified of new events.
     pub(super) wake: Notify,
@@ -39,6 +46,7 @@ impl Trail {
             shared: Arc::clone(shared),
             spool: Arc::new(spool),
             counters: Mutex::new(Counters::new(Instant::now())),
+            of_platforms: Mutex::new(Rate::new(PLATFORM_BURST, PLATFORM_PERIOD, Instant::now())),
             calls: AtomicU64::new(1),
             wake: Notify::new(),
             turn: tokio::sync::Mutex::new(()),
@@ -111,10 +119,14 @@ impl Trail {
         call
     }
 
-    /// Records how a call has ended. It is only counted if it had no effect, or if too many events wait.
+    /// Records how a call has ended. It is only counted if it had no effect, or if there are too many events.
     pub(super) fn end(&self, call: u64, event: Event, started: TimeMs) {
         let has_no_effect = matches!(event.ending.0, AuditOutcome::Denied | AuditOutcome::Failure);
-        if has_no_effect || self.spool.is_full() {
+        let is_too_fast = || {
+            let mut rate = self.of_platforms.lock().unwrap_or_else(PoisonError::into_inner);
+            event.credential.role == Some(Role::Platform) && !rate.allows(1, Instant::now())
+        };
+        if has_no_effect || self.spool.is_full() || is_too_fast() {
             self.count(event);
             self.spool.record(call, Change::Counted(true));
         } else {

@@ -6,7 +6,7 @@ use std::time::SystemTime;
 use eunoe_client::accountability_types::{LedgerGap, ListAccessesRequest};
 use eunoe_tests::cluster::Cluster;
 use eunoe_tests::wait::until_true;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::shop::shop;
 use crate::rights::tenant::Tenant;
