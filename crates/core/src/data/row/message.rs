@@ -1,0 +1,171 @@
+//! The row of a message, and the index of its id.
+
+use eunoe_types::{
+    AttachmentId, ConversationId, DecodeError, Decoder, Encoder, MessageId, Seq, TimeMs, limits,
+};
+
+use crate::data::revision_state::RevisionState;
+use crate::{FORMAT, known_format, table};
+
+/// A message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MessageRow {
+    /// Its id.
+    pub id: MessageId,
+    /// Its time, which is never before its predecessor's.
+    pub time: TimeMs,
+    /// Number of its author.
+    pub participant: u32,
+    /// Number of its purpose.
+    pub purpose: u8,
+    /// Its encrypted sections; empty after redaction.
+    pub sections: Vec<StoredSection>,
+    /// Attachments that its parts refer to.
+    pub attachments: Vec<AttachmentId>,
+    /// Whether it is original, edited or redacted.
+    pub revision_state: RevisionState,
+}
+
+/// Parts that are encrypted together.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StoredSection {
+    /// Number of the key set.
+    pub key_set: u32,
+    /// The envelope; empty once its key set is erased and purged.
+    pub envelope: Vec<u8>,
+}
+
+impl MessageRow {
+    /// The bytes at the start of a row that hold its format, its id and its time.
+    pub(in crate::data) const TIME_END: usize = 1 + size_of::<MessageId>() + 10;
+
+    /// Decodes the time from the start of a row.
+    pub(in crate::data) fn decode_time(start: &[u8]) -> Result<TimeMs, DecodeError> {
+        let mut d = Decoder::new(start);
+        known_format(&mut d)?;
+        d.fixed(size_of::<MessageId>())?;
+        d.varint().map(TimeMs)
+    }
+
+    pub(in crate::data) fn key(id: &ConversationId, seq: Seq) -> Vec<u8> {
+        table::key(table::MESSAGE, &[id.as_bytes(), &seq.0.to_be_bytes()])
+    }
+
+    /// Extracts the sequence number from a row key.
+    pub(in crate::data) fn seq_of(key: &[u8]) -> Result<Seq, DecodeError> {
+        let tail = key.last_chunk::<8>().ok_or(DecodeError::Truncated)?;
+        Ok(Seq(u64::from_be_bytes(*tail)))
+    }
+
+    pub(in crate::data) fn encode<'a>(
+        id: &MessageId,
+        time: TimeMs,
+        participant: u32,
+        purpose: u8,
+        sections: impl ExactSizeIterator<Item = (u32, &'a [u8])> + Clone,
+        attachments: &[AttachmentId],
+        revision_state: &RevisionState,
+    ) -> Vec<u8> {
+        // Envelopes make up nearly all of the row, and growing the buffer would copy them twice.
+        let sealed: usize = sections.clone().map(|(_, envelope)| envelope.len() + 8).sum();
+        let mut e = Encoder::with_capacity(64 + sealed + attachments.len() * 16);
+        e.u8(FORMAT)
+            .fixed(id.as_bytes())
+            .varint(time.0)
+            .varint(u64::from(participant))
+            .u8(purpose);
+        e.varint(sections.len() as u64);
+        sections.for_each(|(key_set, envelope)| {
+            e.varint(u64::from(key_set)).bytes(envelope);
+        });
+        e.varint(attachments.len() as u64);
+        attachments.iter().for_each(|id| {
+            e.fixed(id.as_bytes());
+        });
+        revision_state.encode(&mut e);
+        e.finish()
+    }
+
+    /// Whether an encoded row is neither edited, redacted nor purged. It copies nothing, because it runs for
+    /// every append.
+    pub(in crate::data) fn is_as_appended(bytes: &[u8]) -> Result<bool, DecodeError> {
+        let mut d = Decoder::new(bytes);
+        known_format(&mut d)?;
+        let (_id, _time, _participant, _purpose) = (d.array::<16>()?, d.varint()?, d.varint()?, d.u8()?);
+        for _ in 0..d.varint()? {
+            let _key_set = d.varint()?;
+            if d.bytes()?.is_empty() {
+                return Ok(false);
+            }
+        }
+        for _ in 0..d.varint()? {
+            let _attachment = d.array::<16>()?;
+        }
+        Ok(RevisionState::decode(&mut d)? == RevisionState::Original)
+    }
+
+    /// Encodes an existing row.
+    pub(in crate::data) fn to_bytes(&self) -> Vec<u8> {
+        let sections = self.sections.iter();
+        let sections = sections.map(|section| (section.key_set, section.envelope.as_slice()));
+        Self::encode(
+            &self.id,
+            self.time,
+            self.participant,
+            self.purpose,
+            sections,
+            &self.attachments,
+            &self.revision_state,
+        )
+    }
+
+    pub(in crate::data) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut d = Decoder::new(bytes);
+        known_format(&mut d)?;
+        let row = Self {
+            id: MessageId(d.array()?),
+            time: TimeMs(d.varint()?),
+            participant: d.varint_u32()?,
+            purpose: d.u8()?,
+            sections: d.list(limits::PARTS_MAX, |d| {
+                Ok(StoredSection {
+                    key_set: d.varint_u32()?,
+                    envelope: d.bytes()?.to_vec(),
+                })
+            })?,
+            attachments: d.list(limits::PARTS_MAX, |d| Ok(AttachmentId(d.array()?)))?,
+            revision_state: RevisionState::decode(&mut d)?,
+        };
+        d.finish()?;
+        Ok(row)
+    }
+}
+
+/// Serves both for deduplication and as the index of message ids. It holds nothing of the request's content,
+/// not even a hash, because guesses at a short text could be tested against a hash after erasure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::data) struct MessageIdRow {
+    pub(in crate::data) seq: Seq,
+}
+
+impl MessageIdRow {
+    pub(in crate::data) fn key(conversation: &ConversationId, id: &MessageId) -> Vec<u8> {
+        table::key(table::MESSAGE_ID, &[conversation.as_bytes(), id.as_bytes()])
+    }
+
+    pub(in crate::data) fn encode(&self) -> Vec<u8> {
+        let mut e = Encoder::with_capacity(16);
+        e.u8(FORMAT).varint(self.seq.0);
+        e.finish()
+    }
+
+    pub(in crate::data) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut d = Decoder::new(bytes);
+        known_format(&mut d)?;
+        let row = Self {
+            seq: Seq(d.varint()?),
+        };
+        d.finish()?;
+        Ok(row)
+    }
+}
