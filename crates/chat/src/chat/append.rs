@@ -7,7 +7,7 @@ use eunoe_cluster::failpoint::{self, Failpoint};
 use eunoe_cluster::groups::{SubmitError, Submitted};
 use eunoe_cluster::telemetry::metrics;
 use eunoe_core::data::{
-    self, Annotation, Append, Appended, AttachmentLink, NewParticipant, Operation, ParticipantKind,
+    self, Append, AppendOptions, Appended, AttachmentLink, NewParticipant, Operation, ParticipantKind,
     ParticipantRef, Predecessor, Profile,
 };
 use eunoe_crypto::MessageAad;
@@ -83,7 +83,7 @@ pub(crate) struct EncryptedMessage {
     purpose: u8,
     sections: Vec<EncryptedSection>,
     attachments: Vec<AttachmentLink>,
-    pub(super) annotation: Annotation,
+    pub(super) options: AppendOptions,
 }
 
 struct Author {
@@ -134,9 +134,9 @@ impl ChatService {
         self.apply_rules(tenant, message)?;
         let id = request_id(&keys, message.request_id.as_deref())?;
         self.empty_if_removed(&cached, id, message)?;
-        let (time, annotation) = (
+        let (time, options) = (
             self.content_date(&cached, message.time)?,
-            self.annotation(message).await?,
+            self.options(message).await?,
         );
         let (writer, about) = (
             Writer::Named(&message.author, Some(id)),
@@ -187,7 +187,7 @@ impl ChatService {
             purpose,
             sections,
             attachments,
-            annotation,
+            options,
         })
     }
 
@@ -223,21 +223,21 @@ impl ChatService {
     }
 
     /// Returns how a message differs from an ordinary one, if every node supports that.
-    async fn annotation(&self, message: &MessageInput) -> ApiResult<Annotation> {
+    async fn options(&self, message: &MessageInput) -> ApiResult<AppendOptions> {
         if message.is_private && message.author.kind == ParticipantKind::Visitor {
             return Err(ApiError::invalid(
                 "private",
                 "must not be set for a visitor's message",
             ));
         }
-        let annotation = Annotation {
+        let options = AppendOptions {
             is_private: message.is_private,
             is_backdated: message.time.is_some(),
         };
-        if annotation != Annotation::default() {
+        if options != AppendOptions::default() {
             Box::pin(self.context.records().require_support()).await?;
         }
-        Ok(annotation)
+        Ok(options)
     }
 
     /// Waits for the reply to an encrypted message. A rejection is returned as a result, not as an error.
@@ -350,9 +350,9 @@ impl EncryptedMessage {
     /// Encodes the operation, using numbers for the references that this node has cached.
     pub(crate) fn operation(&self, after: Option<Predecessor>) -> Vec<u8> {
         let append = self.to_append(&self.cached.numbers(), after);
-        data::encode_operation(&match self.annotation == Annotation::default() {
+        data::encode_operation(&match self.options == AppendOptions::default() {
             true => Operation::Append(append),
-            false => Operation::Annotated(append, self.annotation),
+            false => Operation::AppendWith(append, self.options),
         })
     }
 

@@ -44,7 +44,7 @@ fn encode(
 ) -> ApiResult<Vec<u8>> {
     let messages = all
         .iter()
-        .map(|each| (each.to_append(&each.cached.numbers(), None), each.annotation));
+        .map(|each| (each.to_append(&each.cached.numbers(), None), each.options));
     let operation = data::encode_operation(&Operation::Batch(Batch {
         conversation,
         expected_head,

@@ -47,9 +47,7 @@ impl Machine for DataMachine {
                 Operation::Redact(redact) => revise::redact(txn, redact)?,
                 Operation::StoreChunk(chunk) => attach::store(txn, chunk)?,
                 Operation::DropUpload(upload) => attach::drop_upload(txn, upload)?,
-                Operation::Annotated(message, annotation) => {
-                    desk::apply::annotated(txn, message, *annotation)?
-                }
+                Operation::AppendWith(message, options) => desk::apply::append_with(txn, message, *options)?,
                 Operation::Batch(messages) => batch::append(txn, messages)?,
                 Operation::Desk(conversation, action) => desk::apply::change(txn, conversation, action)?,
                 Operation::AtVersion(number, inner) => version::apply_at(txn, *number, inner)?,
@@ -69,7 +67,7 @@ impl Machine for DataMachine {
                 hints.note(conversation, operation, reply);
                 *changed.entry(conversation).or_default() |= matches!(
                     operation.without_version(),
-                    Operation::Annotated(..) | Operation::Desk(..) | Operation::Batch(_)
+                    Operation::AppendWith(..) | Operation::Desk(..) | Operation::Batch(_)
                 );
             }
             replies.push(answer.unwrap_or_else(Reply::Rejected));
@@ -89,7 +87,7 @@ impl Operation<'_> {
     pub(super) fn conversation(&self) -> Option<ConversationId> {
         match self {
             Operation::Create(new) => Some(new.id),
-            Operation::Append(message) | Operation::Annotated(message, _) => Some(message.conversation),
+            Operation::Append(message) | Operation::AppendWith(message, _) => Some(message.conversation),
             Operation::Close { conversation, .. } | Operation::Desk(conversation, _) => Some(*conversation),
             Operation::Edit(edit) | Operation::Rectify(edit) => Some(edit.conversation),
             Operation::Batch(batch) => Some(batch.conversation),

@@ -4,8 +4,8 @@ use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Fault, Seq, lim
 
 use super::apply::Answer;
 use super::command::Append;
-use super::desk::apply::annotated;
-use super::desk::command::Annotation;
+use super::desk::apply::append_with;
+use super::desk::command::AppendOptions;
 use super::query::{head, message_seq};
 use super::reply::{Rejection, Reply};
 use crate::Txn;
@@ -18,7 +18,7 @@ pub struct Batch<'a> {
     /// The message that must be the conversation's last one.
     pub expected_head: Option<Seq>,
     /// The messages, in order.
-    pub messages: Vec<(Append<'a>, Annotation)>,
+    pub messages: Vec<(Append<'a>, AppendOptions)>,
 }
 
 impl<'a> Batch<'a> {
@@ -28,16 +28,16 @@ impl<'a> Batch<'a> {
             Some(seq) => e.u8(1).varint(seq.0),
         };
         e.varint(self.messages.len() as u64);
-        for (message, annotation) in &self.messages {
+        for (message, options) in &self.messages {
             message.encode(e);
-            annotation.encode(e);
+            options.encode(e);
         }
     }
 
     pub(super) fn decode(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
         let expected_head = d.flag()?.then(|| d.varint().map(Seq)).transpose()?;
         let messages = d.list(limits::ATOMIC_MESSAGES_MAX, |d| {
-            Ok((Append::decode(d)?, Annotation::decode(d)?))
+            Ok((Append::decode(d)?, AppendOptions::decode(d)?))
         })?;
         let conversation = messages.first().ok_or(DecodeError::Range)?.0.conversation;
         if messages
@@ -71,8 +71,8 @@ pub(super) fn append(txn: &mut Txn<'_>, batch: &Batch<'_>) -> Result<Answer, Fau
         None => {}
     }
     let (mut trial, mut results) = (Txn::new(&*txn), Vec::with_capacity(batch.messages.len()));
-    for (message, annotation) in &batch.messages {
-        match annotated(&mut trial, message, *annotation)? {
+    for (message, options) in &batch.messages {
+        match append_with(&mut trial, message, *options)? {
             Ok(Reply::Appended(appended)) => results.push(appended),
             // The batch has this id twice.
             Ok(_) => return Ok(Err(Rejection::RequestIdReused)),

@@ -7,7 +7,7 @@ use eunoe_types::{
 
 use super::attach::{AttachmentLink, DropUpload, StoreChunk};
 use super::batch::Batch;
-use super::desk::command::{Annotation, DeskAction};
+use super::desk::command::{AppendOptions, DeskAction};
 use super::revise::{Edit, Redact};
 use super::row::{HeadRow, ParticipantKind, Profile};
 use super::split::row::SplitStep;
@@ -43,7 +43,7 @@ pub enum Operation<'a> {
     /// Stores and deletes records, all or none.
     WriteRecords(Vec<RecordWrite>),
     /// Like [`Append`](Self::Append), for a private note or a message with its original time.
-    Annotated(Append<'a>, Annotation),
+    AppendWith(Append<'a>, AppendOptions),
     /// Changes a conversation other than in its messages.
     Desk(ConversationId, DeskAction<'a>),
     /// Starts the activity index, or lists the next batch of conversations in it.
@@ -199,9 +199,9 @@ pub fn encode_operation(operation: &Operation<'_>) -> Vec<u8> {
         Operation::DropUpload(upload) => upload.encode(e.u8(23)),
         Operation::Rectify(edit) => edit.encode(e.u8(24)),
         Operation::WriteRecords(writes) => RecordWrite::encode_all(writes, e.u8(30)),
-        Operation::Annotated(append, annotation) => {
+        Operation::AppendWith(append, options) => {
             append.encode(e.u8(31));
-            annotation.encode(&mut e);
+            options.encode(&mut e);
         }
         Operation::Desk(conversation, action) => action.encode(conversation, e.u8(32)),
         Operation::BuildIndex => drop(e.u8(33)),
@@ -243,7 +243,7 @@ pub fn decode_command(command: &[u8]) -> Result<Vec<Operation<'_>>, DecodeError>
 impl<'a> Operation<'a> {
     /// Returns the size of a message's envelopes, which make up nearly all of it.
     fn envelope_bytes(&self) -> usize {
-        let (Self::Append(message) | Self::Annotated(message, _)) = self else {
+        let (Self::Append(message) | Self::AppendWith(message, _)) = self else {
             return 0;
         };
         let sizes = message.sections.iter().map(|section| section.envelope.len());
@@ -277,7 +277,7 @@ impl<'a> Operation<'a> {
             23 => Ok(Self::DropUpload(DropUpload::decode(d)?)),
             24 => Ok(Self::Rectify(Edit::decode(d)?)),
             30 => Ok(Self::WriteRecords(RecordWrite::decode_all(d, false)?)),
-            31 => Ok(Self::Annotated(Append::decode(d)?, Annotation::decode(d)?)),
+            31 => Ok(Self::AppendWith(Append::decode(d)?, AppendOptions::decode(d)?)),
             32 => Ok(Self::Desk(ConversationId(d.array()?), DeskAction::decode(d)?)),
             33 => Ok(Self::BuildIndex),
             34 => Ok(Self::Batch(Batch::decode(d)?)),

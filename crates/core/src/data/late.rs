@@ -55,7 +55,7 @@ fn empty(txn: &Txn<'_>, operation: &mut Operation<'_>) -> Result<bool, Fault> {
             }
             Ok(is_late)
         }
-        Operation::Append(message) | Operation::Annotated(message, _) => empty_message(txn, message),
+        Operation::Append(message) | Operation::AppendWith(message, _) => empty_message(txn, message),
         Operation::Batch(batch) => {
             let mut messages = batch.messages.iter_mut();
             messages.try_fold(false, |is_late, (message, _)| {

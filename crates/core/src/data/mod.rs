@@ -42,7 +42,7 @@ pub use command::{
     Append, CreateConversation, KeySetRef, NewParticipant, Operation, ParticipantRef, Predecessor, Purge,
     Section, decode_command, encode_command, encode_operation,
 };
-pub use desk::command::{Annotation, DeskAction};
+pub use desk::command::{AppendOptions, DeskAction};
 pub use desk::listing::IndexRow;
 pub use desk::query::{Activity, ActivityBefore, ChangesAfter, DeskOf, IndexStatus};
 pub use desk::row::DeskRow;

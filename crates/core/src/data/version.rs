@@ -47,7 +47,7 @@ fn change(txn: &mut Txn<'_>, operation: &Operation<'_>) -> Result<Answer, Fault>
         Operation::Desk(conversation, action) => desk::apply::change(txn, conversation, action),
         Operation::Create(_)
         | Operation::Append(_)
-        | Operation::Annotated(..)
+        | Operation::AppendWith(..)
         | Operation::Batch(_)
         | Operation::Purge(_)
         | Operation::StoreChunk(_)

@@ -2,7 +2,7 @@
 
 use eunoe_types::{ConversationId, Fault, Seq, TimeMs, limits};
 
-use super::command::{Annotation, DeskAction};
+use super::command::{AppendOptions, DeskAction};
 use super::row::DeskRow;
 use crate::Txn;
 use crate::data::apply::{Answer, participant_number};
@@ -19,21 +19,21 @@ fn row_of(txn: &Txn<'_>, id: &ConversationId) -> Result<ConversationRow, Fault> 
 }
 
 /// Appends a private note, or a message with its original time.
-pub(in crate::data) fn annotated(
+pub(in crate::data) fn append_with(
     txn: &mut Txn<'_>,
     message: &Append<'_>,
-    annotation: Annotation,
+    options: AppendOptions,
 ) -> Result<Answer, Fault> {
     let (id, mut last) = (&message.conversation, LastHead::default());
     let mut desk = DeskRow::read(txn, id)?;
-    if annotation.is_private
+    if options.is_private
         && desk.notes.len() == limits::NOTES_MAX
         && message_seq(txn, id, &message.id)?.is_none()
     {
         return Ok(Err(Rejection::TooManyNotes));
     }
     let empty = head(txn, id)?.filter(|head| head.last_seq == Seq(0) && message.time < head.last_time);
-    let earlier = empty.filter(|_| annotation.is_backdated);
+    let earlier = empty.filter(|_| options.is_backdated);
     if let Some(head) = earlier.clone() {
         // It is written only if the message is.
         last.keep(
@@ -56,7 +56,7 @@ pub(in crate::data) fn annotated(
         };
         txn.put(ConversationRow::key(id), row.encode());
     }
-    if annotation.is_private {
+    if options.is_private {
         desk.notes.push(appended.seq);
         txn.put(DeskRow::key(id), desk.encode());
     }

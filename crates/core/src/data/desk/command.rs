@@ -7,14 +7,14 @@ use crate::record::RecordWrite;
 
 /// How an append differs from an ordinary one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Annotation {
+pub struct AppendOptions {
     /// The message is a private note.
     pub is_private: bool,
     /// Its time is an original one. A first message may then move the conversation's creation back.
     pub is_backdated: bool,
 }
 
-impl Annotation {
+impl AppendOptions {
     pub(in crate::data) fn encode(self, e: &mut Encoder) {
         e.u8(u8::from(self.is_private)).u8(u8::from(self.is_backdated));
     }

@@ -1,7 +1,7 @@
 //! Atomic batches, a new title, and a person's activity.
 
 use eunoe_core::data::{
-    self, ActivityOf, Annotation, Append, Batch, DeskAction, Operation, ParticipantRef, Purge, Query as _,
+    self, ActivityOf, Append, AppendOptions, Batch, DeskAction, Operation, ParticipantRef, Purge, Query as _,
     Rejection, Reply,
 };
 use eunoe_types::{Seq, TimeMs};
@@ -14,7 +14,7 @@ fn batch(expected_head: Option<u64>, messages: Vec<Append<'static>>) -> Operatio
     Operation::Batch(Batch {
         conversation: CHAT,
         expected_head: expected_head.map(Seq),
-        messages: Vec::from_iter(messages.into_iter().map(|it| (it, Annotation::default()))),
+        messages: Vec::from_iter(messages.into_iter().map(|it| (it, AppendOptions::default()))),
     })
 }
 
@@ -93,7 +93,7 @@ fn a_note_is_no_activity_for_a_visitor() {
         })
     };
     let (mut rows, note) = (Rows::default(), |number, time| {
-        Operation::Annotated(message(CHAT, number, time), NOTE)
+        Operation::AppendWith(message(CHAT, number, time), NOTE)
     });
     apply(&mut rows, &[create(CHAT), note(1, 300)]);
     assert_eq!(times(&rows), [300, 200].map(TimeMs));

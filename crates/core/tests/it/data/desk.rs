@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use eunoe_core::data::{
-    self, ActivityBefore, Annotation, Append, ConversationState, CreateConversation, DataMachine, DeskAction,
-    DeskOf, IndexStatus, NewParticipant, Operation, ParticipantKind, ParticipantRef, Profile, Purge,
-    Query as _, Rejection, Reply,
+    self, ActivityBefore, Append, AppendOptions, ConversationState, CreateConversation, DataMachine,
+    DeskAction, DeskOf, IndexStatus, NewParticipant, Operation, ParticipantKind, ParticipantRef, Profile,
+    Purge, Query as _, Rejection, Reply,
 };
 use eunoe_core::invariant::Pass;
 use eunoe_types::{ConversationId, GroupId, Kid, MessageId, RetentionClass, Seq, TimeMs, limits};
@@ -24,11 +24,11 @@ const LISTING: u8 = 0x9d;
 const ACTIVITY: u8 = 0x9e;
 const CHANGE: u8 = 0x9f;
 
-pub(crate) const NOTE: Annotation = Annotation {
+pub(crate) const NOTE: AppendOptions = AppendOptions {
     is_private: true,
     is_backdated: false,
 };
-pub(crate) const BACKDATED: Annotation = Annotation {
+pub(crate) const BACKDATED: AppendOptions = AppendOptions {
     is_private: false,
     is_backdated: true,
 };
@@ -86,7 +86,7 @@ pub(crate) fn assign(id: ConversationId, byte: u8) -> Operation<'static> {
 }
 
 fn note(number: u16) -> Operation<'static> {
-    Operation::Annotated(message(CHAT, number, 300), NOTE)
+    Operation::AppendWith(message(CHAT, number, 300), NOTE)
 }
 
 fn close(conversation: ConversationId, time: u64) -> Operation<'static> {
@@ -176,7 +176,7 @@ fn a_note_beyond_the_limit_is_refused_but_a_retry_is_answered() {
         Reply::AppendedBefore { seq: Seq(1) }
     );
     assert_eq!(rows, full);
-    let public = Operation::Annotated(message(CHAT, last + 1, 300), BACKDATED);
+    let public = Operation::AppendWith(message(CHAT, last + 1, 300), BACKDATED);
     assert!(matches!(apply(&mut rows, &[public]), Reply::Appended(_)));
 }
 
@@ -187,7 +187,7 @@ fn only_the_first_original_time_moves_the_creation_back() {
     for (number, time) in [(1, 100), (2, 50)] {
         apply(
             &mut rows,
-            &[Operation::Annotated(message(CHAT, number, time), BACKDATED)],
+            &[Operation::AppendWith(message(CHAT, number, time), BACKDATED)],
         );
         let row = data::conversation(&rows, &CHAT)
             .expect("decodes")
@@ -266,7 +266,7 @@ fn an_index_built_in_steps_equals_one_kept_from_the_start() {
         let operations = [
             Operation::BuildIndex,
             Operation::Append(message(id(10 + step), 1, 500)),
-            Operation::Annotated(message(id(590 + step), 1, 100), BACKDATED),
+            Operation::AppendWith(message(id(590 + step), 1, 100), BACKDATED),
             assign(id(20 + step), 0x22),
             assign(id(580 + step), 0x22),
             Operation::Purge(Purge {

@@ -1,7 +1,7 @@
 //! Generators of histories. They use few conversations, ids and people, so that operations often interact.
 
 use eunoe_core::data::{
-    Annotation, Append, AttachmentLink, CreateConversation, DeskAction, DropUpload, Edit, KeySetRef,
+    Append, AppendOptions, AttachmentLink, CreateConversation, DeskAction, DropUpload, Edit, KeySetRef,
     NewParticipant, Operation, ParticipantKind, ParticipantRef, Profile, Purge, Redact, RedactionReason,
     Reply, Section, StoreChunk, decode_replies, encode_command, encode_operation,
 };
@@ -281,7 +281,7 @@ fn batch() -> impl Strategy<Value = eunoe_core::data::Batch<'static>> {
         messages: Vec::from_iter(
             messages
                 .into_iter()
-                .map(|it| (Append { conversation, ..it }, Annotation::default())),
+                .map(|it| (Append { conversation, ..it }, AppendOptions::default())),
         ),
     })
 }
@@ -289,7 +289,7 @@ fn batch() -> impl Strategy<Value = eunoe_core::data::Batch<'static>> {
 /// A history that also has the operations of a desk, and purges. It is separate from [`history`], because a
 /// late retry of such an operation takes effect again.
 pub(crate) fn desk_history() -> impl Strategy<Value = Vec<Operation<'static>>> {
-    let annotation = any::<(bool, bool)>().prop_map(|(is_private, is_backdated)| Annotation {
+    let options = any::<(bool, bool)>().prop_map(|(is_private, is_backdated)| AppendOptions {
         is_private,
         is_backdated,
     });
@@ -299,7 +299,7 @@ pub(crate) fn desk_history() -> impl Strategy<Value = Vec<Operation<'static>>> {
     });
     let one = prop_oneof![
         16 => operation(),
-        12 => (append(), annotation).prop_map(|(message, it)| Operation::Annotated(message, it)),
+        12 => (append(), options).prop_map(|(message, it)| Operation::AppendWith(message, it)),
         12 => (conversation_id(), desk_action()).prop_map(|(id, action)| Operation::Desk(id, action)),
         2 => conversation_id().prop_map(Operation::RaiseVersion),
         4 => (0u64..2, conversation_id(), desk_action())

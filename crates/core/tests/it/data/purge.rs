@@ -107,7 +107,7 @@ proptest! {
         let mut expected = rows.clone();
         let outputs = run(&DataMachine, &mut expected, &late, 1);
         for (operation, emptied) in operations.iter().zip(&emptied) {
-            let (Operation::Append(message) | Operation::Annotated(message, _)) = operation else { continue };
+            let (Operation::Append(message) | Operation::AppendWith(message, _)) = operation else { continue };
             let is_late = message.sections.iter().any(|section| match &section.keys {
                 KeySetRef::Inline { refs, .. } => keys.iter().any(|kid| refs.contains(*kid)),
                 KeySetRef::Number(number) => data::key_set(&rows, &message.conversation, *number)
@@ -115,7 +115,7 @@ proptest! {
                     .is_some_and(|set| set.erased),
             });
             let decoded = data::decode_command(emptied).expect("decodes");
-            let [Operation::Append(logged) | Operation::Annotated(logged, _)] = &decoded[..] else {
+            let [Operation::Append(logged) | Operation::AppendWith(logged, _)] = &decoded[..] else {
                 panic!("another operation");
             };
             prop_assert!(!is_late || logged.sections.iter().all(|section| section.envelope.is_empty()));
@@ -194,7 +194,7 @@ proptest! {
                 KeySetRef::Number(_) => false,
             };
             let references_erased_key = match operation {
-                Operation::Append(append) | Operation::Annotated(append, _) => {
+                Operation::Append(append) | Operation::AppendWith(append, _) => {
                     append.sections.iter().any(uses_erased_key)
                         || matches!(&append.author, ParticipantRef::New(person) if erased.contains(&person.kid))
                 }

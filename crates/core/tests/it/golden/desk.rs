@@ -71,8 +71,8 @@ fn operations_match_golden_bytes_and_decode() {
         remove_previous: false,
     };
     let operations = vec![
-        Operation::Annotated(message(CHAT, 1, 300), NOTE),
-        Operation::Annotated(message(CHAT, 1, 300), BACKDATED),
+        Operation::AppendWith(message(CHAT, 1, 300), NOTE),
+        Operation::AppendWith(message(CHAT, 1, 300), BACKDATED),
         Operation::Desk(CHAT, DeskAction::Reopen(TimeMs(300))),
         Operation::Desk(CHAT, DeskAction::Add(agent(0x21))),
         Operation::Desk(CHAT, DeskAction::Remove(agent(0x21).kid)),
@@ -94,7 +94,7 @@ fn operations_match_golden_bytes_and_decode() {
 
 #[test]
 fn rows_and_replies_match_golden_bytes() {
-    let note = Operation::Annotated(message(CHAT, 1, 300), NOTE);
+    let note = Operation::AppendWith(message(CHAT, 1, 300), NOTE);
     let operations = [create(CHAT), Operation::BuildIndex, assign(CHAT, 0x21), note];
     let mut rows = Rows::default();
     let answers = run(&DataMachine, &mut rows, &generate::commands(&operations), 1);
