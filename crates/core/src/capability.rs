@@ -168,6 +168,8 @@ capabilities! {
         FileNumbers,
         /// The erasure of a purpose key has a note that marks it as such.
         PurposeErasures,
+        /// A message can be a reply to another one, or an annotation of it.
+        Parents,
     }
 }
 

@@ -231,6 +231,9 @@ pub(crate) const CHANGE: u8 = 0x9f;
 /// Data groups: the shards of a group that took part in a split. It has one row.
 pub(crate) const SPLIT: u8 = 0xa6;
 
+/// Data groups: replies and annotations, by their parent.
+pub(crate) const CHILD: u8 = 0xab;
+
 /// Control group: revoked TLS keys of clients and nodes.
 pub(crate) const REVOKED_KEY: u8 = 0xa0;
 /// Control group: revoked tokens, by a keyed hash of their subject.

@@ -218,7 +218,7 @@ impl Table {
     fn mark(&mut self, view: &dyn StateView, id: &ConversationId) -> Result<(), Fault> {
         let (owner, shard) = (id.kid(), self.shard(id.shard()));
         let floor = shard.coverage.map_or(TOP, |it| it.floor);
-        let head = data::head(view, id)?.filter(|head| (head.last_time, *id) >= floor);
+        let head = data::head(view, id)?.filter(|head| (head.activity(), *id) >= floor);
         let (Some(head), Some(row)) = (head, data::conversation(view, id)?) else {
             self.remove(&owner);
             return Ok(());
@@ -231,7 +231,7 @@ impl Table {
             Some(_) | None => Vec::new(),
         };
         self.shard_mut(id.shard()).update(owner, |entry| {
-            entry.time = head.last_time;
+            entry.time = head.activity();
             entry.created = u32::try_from(row.created.0 / MINUTE_MS).unwrap_or(u32::MAX);
             entry.revisions = u32::try_from(head.revisions).unwrap_or(u32::MAX);
             // The last block has the new messages and the details.

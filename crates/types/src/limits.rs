@@ -110,5 +110,13 @@ pub const HOLDS_MAX: usize = 1_000;
 pub const LINKED_VISITORS_MAX: usize = 64;
 /// Maximum private notes per conversation.
 pub const NOTES_MAX: usize = 1_000;
+/// Maximum size of an annotation's name in bytes.
+pub const ANNOTATION_NAME_BYTES_MAX: usize = 64;
+/// Maximum size of an annotation's value in bytes.
+pub const ANNOTATION_VALUE_BYTES_MAX: usize = 256;
+/// Number of a message's newest annotations that a page reads.
+pub const ANNOTATIONS_READ_MAX: usize = 256;
+/// The count of a message's replies stops here.
+pub const REPLIES_COUNTED_MAX: usize = 1_000;
 /// Maximum revoked keys of a realm, and maximum subjects whose tokens are revoked at the same time.
 pub const REVOCATIONS_MAX: u64 = 10_000;

@@ -233,6 +233,7 @@ impl ChatService {
         let options = AppendOptions {
             is_private: message.is_private,
             is_backdated: message.time.is_some(),
+            parent: None,
         };
         if options != AppendOptions::default() {
             Box::pin(self.context.records().require_support()).await?;

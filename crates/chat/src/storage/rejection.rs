@@ -5,6 +5,9 @@ use eunoe_cluster::groups::SubmitError;
 use eunoe_core::data;
 use eunoe_types::{ErrorCode, Outcome, Retry};
 
+/// The reason for refusing a public child of a private note.
+pub(crate) const PARENT_IS_NOTE: &str = "PARENT_IS_PRIVATE";
+
 /// Converts a rejection into an API error.
 pub(crate) fn rejection_error(rejection: &data::Rejection) -> ApiError {
     match rejection {
@@ -56,6 +59,18 @@ pub(crate) fn rejection_error(rejection: &data::Rejection) -> ApiError {
                 "this request id was used for another message",
             )
         },
+        data::Rejection::NoSuchParent => no_such_parent(),
+        data::Rejection::ParentIsNote => wrong_parent(
+            PARENT_IS_NOTE,
+            "the parent is a private note, so this must be private too",
+        ),
+        data::Rejection::ParentHasParent => wrong_parent(
+            "PARENT_NESTED",
+            "a thread has one level: a reply needs a message without a parent, and an annotation cannot be a parent",
+        ),
+        data::Rejection::ParentPurposeDiffers => {
+            ApiError::invalid("purpose", "must be that of the annotated message")
+        }
         data::Rejection::HeadDiffers => head_differs(),
         data::Rejection::OutOfOrder => predecessor_refused(),
         data::Rejection::UnknownNumber => ApiError {
@@ -81,6 +96,18 @@ pub(crate) fn rejection_error(rejection: &data::Rejection) -> ApiError {
 /// The error for a message id or sequence number that is not in the conversation.
 pub(crate) fn no_such_message() -> ApiError {
     ApiError::not_found("message", "no such message in this conversation")
+}
+
+/// The error for a parent that is not in the conversation.
+pub(crate) fn no_such_parent() -> ApiError {
+    ApiError::not_found("parent_message_id", "no such message in this conversation")
+}
+
+fn wrong_parent(reason: &'static str, message: &'static str) -> ApiError {
+    ApiError {
+        field: Some("parent_message_id".into()),
+        ..ApiError::precondition(reason, message)
+    }
 }
 
 /// The error for a message that is rejected because an earlier one was not stored.

@@ -7,6 +7,7 @@ use super::apply::{Answer, index_owner, participant_number};
 use super::attach;
 use super::command::{Append, KeySetRef, ParticipantRef, Predecessor, Section};
 use super::last_head::LastHead;
+use super::parent::row::Parent;
 use super::purge;
 use super::query::message_seq;
 use super::reply::{Appended, Rejection, Reply};
@@ -18,7 +19,13 @@ use crate::Txn;
 /// a day, so the latest few catch nearly every duplicate. A miss costs a row but never affects correctness.
 const KEY_SETS_COMPARED: u32 = 8;
 
-pub(super) fn append(txn: &mut Txn<'_>, last: &mut LastHead, message: &Append<'_>) -> Result<Answer, Fault> {
+/// The caller checks and indexes the parent.
+pub(super) fn append(
+    txn: &mut Txn<'_>,
+    last: &mut LastHead,
+    message: &Append<'_>,
+    parent: Option<Parent>,
+) -> Result<Answer, Fault> {
     let Some(mut head) = last.read(txn, &message.conversation)? else {
         return Ok(Err(Rejection::NoSuchConversation));
     };
@@ -26,6 +33,10 @@ pub(super) fn append(txn: &mut Txn<'_>, last: &mut LastHead, message: &Append<'_
     if let Some(bytes) = txn.get(&id_key)? {
         let seq = MessageIdRow::decode(&bytes)?.seq;
         return Ok(Ok(Reply::AppendedBefore { seq }));
+    }
+    let is_annotation = Parent::is_annotated(parent);
+    if head.state != ConversationState::Open && !is_annotation {
+        return Ok(Err(Rejection::ConversationClosed));
     }
     if let Err(rejection) = check(txn, message, &head)? {
         return Ok(Err(rejection));
@@ -40,6 +51,7 @@ pub(super) fn append(txn: &mut Txn<'_>, last: &mut LastHead, message: &Append<'_
     };
     let key_sets = key_set_numbers(txn, &message.conversation, &mut head, &message.sections)?;
     head.last_seq = seq;
+    head.before_annotations = is_annotation.then(|| head.activity());
     // A clock that went back must not date a message before its predecessor.
     head.last_time = head.last_time.max(message.time);
     let sections = message
@@ -58,7 +70,7 @@ pub(super) fn append(txn: &mut Txn<'_>, last: &mut LastHead, message: &Append<'_
             .iter()
             .map(|attachment| attachment.id)
             .collect::<Vec<_>>(),
-        &RevisionState::Original,
+        (&RevisionState::Original, parent),
     );
     attach::link(txn, &message.conversation, seq, &message.attachments)?;
     txn.put(MessageRow::key(&message.conversation, head.last_seq), row);
@@ -76,9 +88,6 @@ pub(super) fn append(txn: &mut Txn<'_>, last: &mut LastHead, message: &Append<'_
 
 /// Runs the checks that can reject a message, before the first write.
 fn check(txn: &Txn<'_>, message: &Append<'_>, head: &HeadRow) -> Result<Result<(), Rejection>, Fault> {
-    if head.state != ConversationState::Open {
-        return Ok(Err(Rejection::ConversationClosed));
-    }
     if let Some(after) = &message.after
         && !is_stored(txn, &message.conversation, after)?
     {

@@ -38,7 +38,7 @@ impl Machine for DataMachine {
             }
             let answer = match operation {
                 Operation::Create(new) => create(txn, new)?,
-                Operation::Append(message) => append::append(txn, &mut last, message)?,
+                Operation::Append(message) => append::append(txn, &mut last, message, None)?,
                 Operation::Close { conversation, time } => close(txn, conversation, *time)?,
                 Operation::Purge(request) => purge::purge(txn, request)?,
                 Operation::Edit(edit) => revise::edit(txn, edit, false)?,
@@ -140,6 +140,7 @@ fn create(txn: &mut Txn<'_>, new: &CreateConversation<'_>) -> Result<Answer, Fau
         usable: UsableKeySets::default(),
         revisions: 0,
         state: ConversationState::Open,
+        before_annotations: None,
     };
     for participant in &new.participants {
         // The command's own limit keeps the list within `PARTICIPANTS_MAX`.
@@ -198,7 +199,7 @@ pub(super) fn close(txn: &mut Txn<'_>, id: &ConversationId, time: TimeMs) -> Res
     let since = match head.state {
         ConversationState::Closed(since) => since,
         ConversationState::Open => {
-            let since = time.max(head.last_time);
+            let since = time.max(head.activity());
             head.state = ConversationState::Closed(since);
             txn.put(HeadRow::key(id), head.encode());
             list_closed(txn, id, since)?;

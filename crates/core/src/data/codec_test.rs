@@ -14,6 +14,7 @@ use super::command::{
     Append, CreateConversation, KeySetRef, NewParticipant, Operation, ParticipantRef, Purge, Section,
     decode_command, encode_command, encode_operation,
 };
+use super::parent::row::{ChildKind, Parent};
 use super::purge_row::{PurgeCursor, PurgeRow};
 use super::revise::{Edit, Redact};
 use super::revision_state::{EditRow, RedactionReason, RevisionRow, RevisionState};
@@ -123,23 +124,27 @@ fn head_row() -> impl Strategy<Value = HeadRow> {
         time().prop_map(ConversationState::Closed)
     ];
     let counts = any::<([u32; 6], u64)>();
-    (any::<u64>(), time(), counts, state).prop_map(|(last_seq, last_time, (counts, revisions), state)| {
-        let [participants, key_sets, day, newest_from, from, erased_before] = counts;
-        HeadRow {
-            last_seq: Seq(last_seq),
-            last_time,
-            participants,
-            key_sets,
-            revisions,
-            usable: UsableKeySets {
-                newest: Day(day),
-                newest_from,
-                from,
-                erased_before,
-            },
-            state,
-        }
-    })
+    let times = (time(), prop::option::of(time()));
+    (any::<u64>(), times, counts, state).prop_map(
+        |(last_seq, (last_time, before_annotations), (counts, revisions), state)| {
+            let [participants, key_sets, day, newest_from, from, erased_before] = counts;
+            HeadRow {
+                last_seq: Seq(last_seq),
+                last_time,
+                participants,
+                key_sets,
+                revisions,
+                usable: UsableKeySets {
+                    newest: Day(day),
+                    newest_from,
+                    from,
+                    erased_before,
+                },
+                state,
+                before_annotations,
+            }
+        },
+    )
 }
 
 fn reason() -> impl Strategy<Value = RedactionReason> {
@@ -172,8 +177,17 @@ fn message_row() -> impl Strategy<Value = MessageRow> {
         .prop_map(|(key_set, envelope)| StoredSection { key_set, envelope });
     let sections = vec(section, 0..=limits::PARTS_MAX);
     let facts = (any::<[u8; 16]>(), time(), any::<u32>(), any::<u8>());
-    (facts, sections, attachment_ids(), revision_state()).prop_map(
-        |((id, time, participant, purpose), sections, attachments, revision_state)| MessageRow {
+    let parent = (
+        any::<[u8; 16]>(),
+        select(vec![ChildKind::Reply, ChildKind::Annotation]),
+    );
+    let parent = prop::option::of(parent.prop_map(|(id, kind)| Parent {
+        id: MessageId(id),
+        kind,
+    }));
+    (facts, sections, attachment_ids(), revision_state(), parent).prop_map(
+        |((id, time, participant, purpose), sections, attachments, revision_state, parent)| MessageRow {
+            parent,
             id: MessageId(id),
             time,
             participant,

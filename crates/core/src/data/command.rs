@@ -42,7 +42,7 @@ pub enum Operation<'a> {
     Rectify(Edit<'a>),
     /// Stores and deletes records, all or none.
     WriteRecords(Vec<RecordWrite>),
-    /// Like [`Append`](Self::Append), for a private note or a message with its original time.
+    /// Like [`Append`](Self::Append), for a private note, or a message with its original time or a parent.
     AppendWith(Append<'a>, AppendOptions),
     /// Changes a conversation other than in its messages.
     Desk(ConversationId, DeskAction<'a>),

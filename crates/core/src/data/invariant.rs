@@ -4,6 +4,7 @@ use eunoe_types::{AttachmentId, ConversationId, Fault, Kid, MessageId, Seq};
 
 use super::attachment::{AttachmentRow, ChunkRow, UploadRow};
 use super::key_set_use::OutOfOrderUse;
+use super::parent;
 use super::purge_row::{ClosedConversation, PurgeRow, erased_marker_key};
 use super::revision_state::{EditRow, RevisionRow, RevisionState};
 use super::row::{
@@ -51,6 +52,7 @@ pub(crate) fn check_row(
         table::REVISION => revision(pass, view, &id(0)?, RevisionRow::revision_of(key)?, value),
         table::EDIT => edit(pass, view, &id(0)?, value),
         table::DESK..=table::CHANGE => super::desk::invariant::check_row(pass, view, key, value),
+        table::CHILD => parent::invariant::check_entry(pass, view, key),
         table::RECORD => record::invariant::record(pass, view, (key, value), false),
         table::RECORD_OF_KEY => record::invariant::index(pass, view, key),
         _ => Err(Unchecked::Malformed),
@@ -89,7 +91,13 @@ fn head(pass: &mut Pass, view: &dyn StateView, id: &ConversationId, value: &[u8]
     if head.last_seq > Seq(0) {
         let last = message_at(view, id, head.last_seq)?;
         pass.expect(last.is_some(), Rule::MessagesWithoutGap);
-        pass.expect(last.is_none_or(|row| row.time == head.last_time), Rule::TimesRise);
+        let matches = |row: MessageRow| {
+            row.time == head.last_time && row.is_annotation() == head.before_annotations.is_some()
+        };
+        pass.expect(
+            last.is_none_or(matches) && head.activity() <= head.last_time,
+            Rule::TimesRise,
+        );
     }
     if let Some(last) = head.participants.checked_sub(1) {
         let found_row = row_exists(view, &ParticipantRow::key(id, last))?;
@@ -261,6 +269,9 @@ fn message(
         index.is_some_and(|index| index.seq == seq),
         Rule::MessageIdsIndexed,
     );
+    if let Some(link) = row.parent {
+        parent::invariant::check_child(pass, view, (*id, seq), link)?;
+    }
     for attachment in &row.attachments {
         let whole = related_row(view, &AttachmentRow::key(id, attachment), AttachmentRow::decode)?;
         pass.expect(

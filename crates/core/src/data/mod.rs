@@ -22,6 +22,7 @@ mod key_set_use;
 mod last_head;
 mod late;
 mod obsolete;
+mod parent;
 mod purge;
 mod purge_row;
 mod queries;
@@ -50,15 +51,16 @@ pub(crate) use invariant::check_row;
 pub use key_range::{KeyRange, key_ranges};
 pub use late::without_erased_ciphertext;
 pub use obsolete::ObsoleteKeys;
+pub use parent::row::{ChildKind, Parent};
 pub use purge_row::ClosedConversation;
 pub use queries::usage::{Usage, UsageStep, usage};
 pub use queries::{
-    ActivityOf, AnswerError, AppliedEdit, AttachmentOf, ChunkOf, ClosedAfter, ClosedClassAfter,
+    ActivityOf, AnswerError, AppliedEdit, AttachmentOf, Children, ChunkOf, ClosedAfter, ClosedClassAfter,
     ConversationIdsOf, ConversationKeys, ConversationOf, ConversationsOf, FirstVisitor, HeadOf, HeadsAfter,
     KeyCounts, KeysAfter, MessageAt, MessageRef, MessageSeq, MessagesFrom, News, NewsAfter, OlderMessages,
-    Page, PageAndHead, ParticipantByKey, ParticipantsOf, Place, Query, ReadLimit, RecentKeySets, RecordOf,
-    RecordsIn, RecordsUnder, Request, SearchStart, Sight, Start, UploadsAfter, VersionsUnderKey, Viewer,
-    answer, replay,
+    Page, PageAndHead, ParentRefusal, ParticipantByKey, ParticipantsOf, Place, Query, ReadLimit,
+    RecentKeySets, RecordOf, RecordsIn, RecordsUnder, Request, SearchStart, Sight, Start, ThreadFrom,
+    ThreadPage, UploadsAfter, VersionsUnderKey, Viewer, answer, replay,
 };
 pub use query::{
     AttachmentName, attachment, chunk, closed, conversation, conversation_heads, conversations_of, edit,

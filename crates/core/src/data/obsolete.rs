@@ -21,7 +21,7 @@ const ATTACHMENT_KEY_BYTES: usize = 1 + size_of::<ConversationId>() + size_of::<
 
 /// Tables whose values never contain ciphertext, so overwriting one leaves nothing to purge. A table that is
 /// missing here costs a lookup for each write. One that is listed wrongly makes PURGED untrue.
-const TABLES_WITHOUT_CIPHERTEXT: [u8; 18] = [
+const TABLES_WITHOUT_CIPHERTEXT: [u8; 19] = [
     table::HEAD,
     table::MESSAGE_ID,
     table::KEY_SET,
@@ -40,6 +40,7 @@ const TABLES_WITHOUT_CIPHERTEXT: [u8; 18] = [
     table::ACTIVITY,
     table::CHANGE,
     table::SPLIT,
+    table::CHILD,
 ];
 
 /// A superset of the keys under which the files hold overwritten ciphertext or a deleted row.
@@ -205,7 +206,7 @@ mod tests {
             0,
             sections,
             &attachments,
-            &state,
+            (&state, None),
         )
     }
 

@@ -134,10 +134,18 @@ pub enum Rejection {
     Splitting,
     /// The conversation's last message is not the expected one.
     HeadDiffers,
+    /// The conversation has no message with the parent's id.
+    NoSuchParent,
+    /// The parent is a private note, and the message is not.
+    ParentIsNote,
+    /// The parent is an annotation, or both are replies.
+    ParentHasParent,
+    /// An annotation has another purpose than its parent.
+    ParentPurposeDiffers,
 }
 
 impl Rejection {
-    const ALL: [(u8, Rejection); 18] = [
+    const ALL: [(u8, Rejection); 22] = [
         (1, Self::NoSuchConversation),
         (2, Self::ConversationDiffers),
         (3, Self::ConversationClosed),
@@ -154,6 +162,10 @@ impl Rejection {
         (30, Self::RecordConflict),
         (31, Self::TooManyNotes),
         (32, Self::HeadDiffers),
+        (33, Self::NoSuchParent),
+        (34, Self::ParentIsNote),
+        (35, Self::ParentHasParent),
+        (36, Self::ParentPurposeDiffers),
         (40, Self::OtherGroup),
         (41, Self::Splitting),
     ];

@@ -83,6 +83,8 @@ pub enum Invariant {
     RecordsIndexed,
     /// A pinned key is active and is listed under its legal hold, and a hold pins its target.
     PinsKept,
+    /// Each reply and annotation is listed under its parent, which precedes it, and nothing else is listed.
+    ChildrenListed,
 }
 
 impl Invariant {
@@ -119,6 +121,7 @@ impl Invariant {
         Self::TransparencyLog,
         Self::RecordsIndexed,
         Self::PinsKept,
+        Self::ChildrenListed,
     ];
 
     /// Returns the stable name used in metrics, logs and reports.
@@ -133,6 +136,7 @@ impl Invariant {
             Self::ParticipantsNumbered => "participants_numbered",
             Self::KeySetsNumbered => "key_sets_numbered",
             Self::ClosedListed => "closed_listed",
+            Self::ChildrenListed => "children_listed",
             Self::ActivityListed => "activity_listed",
             Self::ErasedIsPurged => "dead_is_removed",
             Self::OutOfOrderUsesListed => "later_uses_listed",

@@ -210,7 +210,7 @@ impl DeskService {
         self.ledger.note_view(visit.as_ref(), &permitted);
         let mut entry = InboxEntry {
             conversation,
-            activity: permitted.head.last_time,
+            activity: permitted.head.activity(),
             preview: None,
             unread: 0,
         };

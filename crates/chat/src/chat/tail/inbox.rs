@@ -206,6 +206,7 @@ mod tests {
             sections: Vec::new(),
             attachments: Vec::new(),
             revision_state: RevisionState::Original,
+            parent: None,
         };
         Arc::new(LiveMessage::new(Seq(1), row, Moment::default(), Instant::now()))
     }

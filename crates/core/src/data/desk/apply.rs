@@ -8,9 +8,11 @@ use crate::Txn;
 use crate::data::apply::{Answer, participant_number};
 use crate::data::command::{Append, NewParticipant};
 use crate::data::last_head::LastHead;
+use crate::data::parent::check::parent_seq;
+use crate::data::parent::row::{ChildEntry, Parent};
 use crate::data::purge_row::ClosedConversation;
 use crate::data::query::{self, conversation, head, message_seq};
-use crate::data::reply::{Rejection, Reply};
+use crate::data::reply::{Appended, Rejection, Reply};
 use crate::data::row::{ConversationRow, ConversationState, HeadRow};
 use crate::data::{append, purge, records};
 
@@ -18,48 +20,85 @@ fn row_of(txn: &Txn<'_>, id: &ConversationId) -> Result<ConversationRow, Fault> 
     conversation(txn, id)?.ok_or_else(|| Fault::broken("a head has no conversation"))
 }
 
-/// Appends a private note, or a message with its original time.
+/// Runs the checks of a new message's options. Returns the sequence number of its parent.
+fn check_options(
+    txn: &Txn<'_>,
+    desk: &DeskRow,
+    message: &Append<'_>,
+    options: AppendOptions,
+) -> Result<Result<Option<Seq>, Rejection>, Fault> {
+    let is_forbidden = |seq| !options.is_private && desk.is_note(seq);
+    match options.parent {
+        _ if options.is_private && desk.notes.len() == limits::NOTES_MAX => Ok(Err(Rejection::TooManyNotes)),
+        Some(parent) => Ok(parent_seq(
+            txn,
+            &message.conversation,
+            (parent, message.purpose),
+            is_forbidden,
+        )?
+        .map(Some)),
+        None => Ok(Ok(None)),
+    }
+}
+
+/// Appends a private note, or a message with its original time or a parent.
 pub(in crate::data) fn append_with(
     txn: &mut Txn<'_>,
     message: &Append<'_>,
     options: AppendOptions,
 ) -> Result<Answer, Fault> {
     let (id, mut last) = (&message.conversation, LastHead::default());
+    let Some(before) = head(txn, id)? else {
+        return Ok(Err(Rejection::NoSuchConversation));
+    };
     let mut desk = DeskRow::read(txn, id)?;
-    if options.is_private
-        && desk.notes.len() == limits::NOTES_MAX
-        && message_seq(txn, id, &message.id)?.is_none()
-    {
-        return Ok(Err(Rejection::TooManyNotes));
-    }
-    let empty = head(txn, id)?.filter(|head| head.last_seq == Seq(0) && message.time < head.last_time);
-    let earlier = empty.filter(|_| options.is_backdated);
-    if let Some(head) = earlier.clone() {
+    let parent = match check_options(txn, &desk, message, options)? {
+        Ok(parent) => parent,
+        Err(rejection) => {
+            let stored = message_seq(txn, id, &message.id)?;
+            return Ok(stored.map(|seq| Reply::AppendedBefore { seq }).ok_or(rejection));
+        }
+    };
+    let is_earlier = options.is_backdated && before.last_seq == Seq(0) && message.time < before.last_time;
+    if is_earlier {
         // It is written only if the message is.
         last.keep(
             *id,
             HeadRow {
                 last_time: message.time,
-                ..head
+                ..before.clone()
             },
         );
     }
-    let answer = append::append(txn, &mut last, message)?;
-    let Ok(Reply::Appended(appended)) = &answer else {
+    let answer = append::append(txn, &mut last, message, options.parent)?;
+    let Ok(Reply::Appended(Appended { seq, .. })) = answer else {
         return Ok(answer);
     };
     last.write(txn);
-    if earlier.is_some() {
+    if is_earlier {
         let row = ConversationRow {
             created: message.time,
             ..row_of(txn, id)?
         };
         txn.put(ConversationRow::key(id), row.encode());
     }
-    if options.is_private {
-        desk.notes.push(appended.seq);
-        txn.put(DeskRow::key(id), desk.encode());
+    if let Some((parent, Parent { kind, .. })) = parent.zip(options.parent) {
+        let entry = ChildEntry {
+            conversation: *id,
+            parent,
+            kind,
+            child: seq,
+        };
+        txn.put(entry.key(), Vec::new());
     }
+    if options.is_private {
+        desk.notes.push(seq);
+    } else if Parent::is_annotated(options.parent) {
+        desk.last_annotation = Some((seq, desk.public_activity(txn, id, before.last_seq)?));
+    } else {
+        return Ok(answer);
+    }
+    txn.put(DeskRow::key(id), desk.encode());
     Ok(answer)
 }
 

@@ -89,13 +89,13 @@ fn relist(
                 agents: agents(txn, id, &head)?,
                 participants: head.participants,
                 created: row.created,
-                time: head.last_time,
+                time: head.activity(),
                 change: 0,
             }
         }
     };
     index.changes += 1;
-    (listing.time, listing.change) = (head.last_time, index.changes);
+    (listing.time, listing.change) = (head.activity(), index.changes);
     for key in listing.activity_keys(id) {
         txn.put(key, listing.created.0.to_be_bytes().to_vec());
     }

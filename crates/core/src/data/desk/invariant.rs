@@ -35,7 +35,7 @@ pub(in crate::data) fn check_row(
         table::INDEX => drop(IndexRow::decode(value)?),
         table::LISTING => {
             let (id, row) = (ConversationId(part(key, 0)?), Listing::decode(value)?);
-            let mut is_listed = head(&id)?.is_some_and(|head| head.last_time == row.time);
+            let mut is_listed = head(&id)?.is_some_and(|head| head.activity() == row.time);
             for key in row
                 .activity_keys(&id)
                 .chain([change_key(&row.tenant, row.change)])

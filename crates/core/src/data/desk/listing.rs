@@ -49,7 +49,7 @@ pub(super) struct Listing {
     /// The number of participants when `agents` was determined.
     pub(super) participants: u32,
     pub(super) created: TimeMs,
-    /// The time of its last message, or of its creation.
+    /// See [`HeadRow::activity`](crate::data::HeadRow::activity).
     pub(super) time: TimeMs,
     pub(super) change: u64,
 }

@@ -33,7 +33,7 @@ impl Query for IndexStatus {
 /// A conversation in the activity index. Ordered by activity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Activity {
-    /// The time of its last message, or of its creation.
+    /// See [`HeadRow::activity`](crate::data::HeadRow::activity).
     pub time: TimeMs,
     /// Its id.
     pub id: ConversationId,

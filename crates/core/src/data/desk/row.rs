@@ -1,7 +1,8 @@
 //! What a desk has added to a conversation. A conversation without this row has nothing.
 
-use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Fault, Seq, limits};
+use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Fault, Seq, TimeMs, limits};
 
+use crate::data::query;
 use crate::state_view::decoded;
 use crate::{FORMAT, StateView, known_format, table};
 
@@ -18,6 +19,8 @@ pub struct DeskRow {
     pub has_records: bool,
     /// The number of versioned actions that were applied, and of the legal holds that were placed.
     pub version: u64,
+    /// The last annotation that visitors see, and the conversation's activity as they saw it then.
+    pub last_annotation: Option<(Seq, TimeMs)>,
 }
 
 impl DeskRow {
@@ -36,6 +39,29 @@ impl DeskRow {
     pub fn stored_seq(&self, public: Seq) -> Seq {
         let skip = |seq: u64, note: &Seq| seq.saturating_add(u64::from(note.0 <= seq));
         Seq(self.notes.iter().fold(public.0, skip))
+    }
+
+    /// Returns the time of the last message that is neither a note nor an annotation, or of the creation. `last` is
+    /// the last stored message.
+    pub(in crate::data) fn public_activity(
+        &self,
+        view: &dyn StateView,
+        id: &ConversationId,
+        last: Seq,
+    ) -> Result<TimeMs, Fault> {
+        let last = self.stored_seq(self.public_seq(last));
+        if let Some((_, time)) = self.last_annotation.filter(|(seq, _)| *seq == last) {
+            return Ok(time);
+        }
+        match query::message_time(view, id, last)? {
+            Some(time) => Ok(time),
+            None => {
+                let row = query::conversation(view, id)?;
+                Ok(row
+                    .ok_or_else(|| Fault::broken("a head has no conversation"))?
+                    .created)
+            }
+        }
     }
 
     pub(in crate::data) fn read(view: &dyn StateView, id: &ConversationId) -> Result<Self, Fault> {
@@ -59,6 +85,9 @@ impl DeskRow {
             e.varint(seq.0);
         }
         e.varint(self.version);
+        if let Some((seq, time)) = self.last_annotation {
+            e.varint(seq.0).varint(time.0);
+        }
         e.finish()
     }
 
@@ -71,6 +100,10 @@ impl DeskRow {
             removed: d.list(limits::PARTICIPANTS_MAX, Decoder::varint_u32)?,
             notes: d.list(limits::NOTES_MAX, |d| d.varint().map(Seq))?,
             version: d.varint()?,
+            last_annotation: match d.is_empty() {
+                true => None,
+                false => Some((Seq(d.varint()?), TimeMs(d.varint()?))),
+            },
         };
         d.finish()?;
         let is_ordered = row.notes.is_sorted_by(|a, b| a < b) && row.notes.first() != Some(&Seq(0));
@@ -90,6 +123,7 @@ mod tests {
             assignee: Some(0),
             has_records: true,
             version: 9,
+            last_annotation: None,
         };
         assert_eq!(
             [0, 1, 2, 3, 4].map(|public| row.stored_seq(Seq(public)).0),

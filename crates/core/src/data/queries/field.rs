@@ -5,6 +5,7 @@ use eunoe_types::{
 };
 
 use super::{KeyCounts, MessageRef, ReadLimit, Start, Viewer};
+use crate::data::parent::row::Parent;
 use crate::data::purge_row::ClosedConversation;
 use crate::record::{Collection, RecordName};
 
@@ -68,6 +69,7 @@ values! {
     usize: |it, e| e.varint(*it as u64), |d| usize::try_from(d.varint()?).map_err(|_| DecodeError::Range);
     [u8; 16]: |it, e| e.fixed(it), |d| d.array();
     Collection: |it, e| e.u8(*it as u8), |d| Collection::from_tag(d.u8()?);
+    Parent: |it, e| it.encode(e), |d| Parent::decode(d);
     RecordName: |it, e| e.bytes(&it.key()), |d| RecordName::from_key(d.bytes()?);
 }
 

@@ -100,14 +100,10 @@ pub struct MessagesFrom {
     pub limit: ReadLimit,
 }
 
-impl Query for MessagesFrom {
-    type Answer = PageAndHead;
-
-    fn run(&self, view: &dyn StateView) -> Result<Self::Answer, Fault> {
-        let (id, backward) = (&self.id, self.backward);
-        let (last, revisions) = query::head(view, id)?.map_or((Seq(0), 0), |it| (it.last_seq, it.revisions));
-        let sight = Sight::read(view, id, self.viewer)?;
-        let head = sight.shown(last);
+impl MessagesFrom {
+    /// Returns the reader's numbers of the oldest and the newest message that the page and the later ones may have.
+    pub(super) fn range(&self, view: &dyn StateView, sight: &Sight, last: Seq) -> Result<(Seq, Seq), Fault> {
+        let (id, backward, head) = (&self.id, self.backward, sight.shown(last));
         let start = match self.start {
             Start::Seq(seq) => seq,
             // The last message at or before a time immediately precedes the first one after it.
@@ -118,10 +114,22 @@ impl Query for MessagesFrom {
             Start::End if backward => head,
             Start::End => Seq(1),
         };
-        let range = match backward {
+        Ok(match backward {
             true => (Seq(1), start.min(head)),
             false => (start.max(Seq(1)), head),
-        };
+        })
+    }
+}
+
+impl Query for MessagesFrom {
+    type Answer = PageAndHead;
+
+    fn run(&self, view: &dyn StateView) -> Result<Self::Answer, Fault> {
+        let (id, backward) = (&self.id, self.backward);
+        let (last, revisions) = query::head(view, id)?.map_or((Seq(0), 0), |it| (it.last_seq, it.revisions));
+        let sight = Sight::read(view, id, self.viewer)?;
+        let head = sight.shown(last);
+        let range = self.range(view, &sight, last)?;
         let page = sight.page(view, id, range, backward, self.limit)?;
         Ok(PageAndHead {
             page,
@@ -212,7 +220,7 @@ impl NewsAfter {
             }
             let row = query::message(view, &self.id, seq)?;
             let row = row.ok_or_else(|| Fault::broken("a changed message is missing"))?;
-            bytes += row.sections.iter().map(|it| it.envelope.len()).sum::<usize>();
+            bytes += row.envelope_bytes();
             revisions.push(revision);
             messages.push((seq, row));
         }
@@ -253,8 +261,10 @@ impl Query for SearchStart {
         let sight = Sight::read(view, &id, self.viewer)?;
         let before = |time| sight.last_before(view, &id, time, head.last_seq);
         let later = TimeMs(time.0.saturating_add(1));
-        let newest = match head.last_time < time {
-            true => sight.shown(head.last_seq),
+        let newest = match head.activity() < time {
+            true if head.before_annotations.is_none() => sight.shown(head.last_seq),
+            // A search finds no annotation, and expects no message that is newer than the conversation's activity.
+            true => before(TimeMs(head.activity().0 + 1))?,
             false if id < bound => before(later)?,
             false if id == bound => before(later)?.min(Seq(seq.saturating_sub(1))).max(before(time)?),
             false => before(time)?,

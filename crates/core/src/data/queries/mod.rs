@@ -12,6 +12,7 @@ mod records;
 mod registry;
 mod scans;
 mod sight;
+mod threads;
 mod transcript;
 pub(super) mod usage;
 
@@ -32,6 +33,7 @@ pub use records::{RecordOf, RecordsIn, RecordsUnder, VersionsUnderKey};
 pub use registry::{AnswerError, answer};
 pub use scans::{ActivityOf, ClosedAfter, ClosedClassAfter, ConversationIdsOf, ConversationsOf, HeadsAfter};
 pub use sight::{Page, ReadLimit, Sight, Viewer};
+pub use threads::{Children, ParentRefusal, ThreadFrom, ThreadPage};
 pub use transcript::replay;
 
 /// A bounded read of one data group. A tuple of queries is a query, whose parts see the same state.

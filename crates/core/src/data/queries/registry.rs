@@ -8,8 +8,9 @@ use super::transcript::Recorder;
 use super::{
     ActivityOf, AppliedEdit, AttachmentOf, ChunkOf, ClosedAfter, ClosedClassAfter, ConversationIdsOf,
     ConversationOf, ConversationsOf, FirstVisitor, HeadOf, HeadsAfter, KeysAfter, MessageAt, MessageSeq,
-    MessagesFrom, NewsAfter, OlderMessages, ParticipantByKey, ParticipantsOf, Query, RecentKeySets, RecordOf,
-    RecordsIn, RecordsUnder, Request, SearchStart, UploadsAfter, VersionsUnderKey,
+    MessagesFrom, NewsAfter, OlderMessages, ParentRefusal, ParticipantByKey, ParticipantsOf, Query,
+    RecentKeySets, RecordOf, RecordsIn, RecordsUnder, Request, SearchStart, ThreadFrom, UploadsAfter,
+    VersionsUnderKey,
 };
 use crate::StateView;
 use crate::data::desk::query::{ActivityBefore, ChangesAfter, DeskOf, IndexStatus};
@@ -79,6 +80,8 @@ registry! {
     29 RecordsIn { collection, after, rows }
     30 VersionsUnderKey { kid, after }
     31 ActivityOf { kid, after, rows, hides_notes }
+    32 ThreadFrom { page, root }
+    33 ParentRefusal { id, parent, purpose, is_private }
 }
 
 /// Runs an encoded query, and returns the rows that it read. [`replay`](super::replay) turns them into the answer.

@@ -63,7 +63,7 @@ impl Query for ConversationsOf {
     }
 }
 
-/// Like [`ConversationIdsOf`], with the time of each conversation's last message, or of its creation.
+/// Like [`ConversationIdsOf`], with the activity of each conversation.
 pub struct ActivityOf {
     /// The key of a subject.
     pub kid: Kid,
@@ -95,13 +95,9 @@ impl ActivityOf {
     fn time(&self, view: &dyn StateView, id: &ConversationId) -> Result<TimeMs, Fault> {
         let missing = || Fault::broken("a key refers to a missing conversation");
         let head = query::head(view, id)?.ok_or_else(missing)?;
-        if !self.hides_notes {
-            return Ok(head.last_time);
-        }
-        let desk = DeskRow::read(view, id)?;
-        match query::message_time(view, id, desk.stored_seq(desk.public_seq(head.last_seq)))? {
-            Some(time) => Ok(time),
-            None => Ok(query::conversation(view, id)?.ok_or_else(missing)?.created),
+        match self.hides_notes {
+            true => DeskRow::read(view, id)?.public_activity(view, id, head.last_seq),
+            false => Ok(head.activity()),
         }
     }
 }

@@ -4,6 +4,7 @@ use eunoe_types::{
     AttachmentId, ConversationId, DecodeError, Decoder, Encoder, MessageId, Seq, TimeMs, limits,
 };
 
+use crate::data::parent::row::Parent;
 use crate::data::revision_state::RevisionState;
 use crate::{FORMAT, known_format, table};
 
@@ -24,6 +25,8 @@ pub struct MessageRow {
     pub attachments: Vec<AttachmentId>,
     /// Whether it is original, edited or redacted.
     pub revision_state: RevisionState,
+    /// The message that it replies to or annotates.
+    pub parent: Option<Parent>,
 }
 
 /// Parts that are encrypted together.
@@ -36,6 +39,16 @@ pub struct StoredSection {
 }
 
 impl MessageRow {
+    /// Whether it is an annotation.
+    pub fn is_annotation(&self) -> bool {
+        Parent::is_annotated(self.parent)
+    }
+
+    /// The size of its envelopes in bytes.
+    pub fn envelope_bytes(&self) -> usize {
+        self.sections.iter().map(|section| section.envelope.len()).sum()
+    }
+
     /// The bytes at the start of a row that hold its format, its id and its time.
     pub(in crate::data) const TIME_END: usize = 1 + size_of::<MessageId>() + 10;
 
@@ -64,7 +77,7 @@ impl MessageRow {
         purpose: u8,
         sections: impl ExactSizeIterator<Item = (u32, &'a [u8])> + Clone,
         attachments: &[AttachmentId],
-        revision_state: &RevisionState,
+        (revision_state, parent): (&RevisionState, Option<Parent>),
     ) -> Vec<u8> {
         // Envelopes make up nearly all of the row, and growing the buffer would copy them twice.
         let sealed: usize = sections.clone().map(|(_, envelope)| envelope.len() + 8).sum();
@@ -83,6 +96,9 @@ impl MessageRow {
             e.fixed(id.as_bytes());
         });
         revision_state.encode(&mut e);
+        if let Some(parent) = parent {
+            parent.encode(&mut e);
+        }
         e.finish()
     }
 
@@ -115,7 +131,7 @@ impl MessageRow {
             self.purpose,
             sections,
             &self.attachments,
-            &self.revision_state,
+            (&self.revision_state, self.parent),
         )
     }
 
@@ -135,6 +151,7 @@ impl MessageRow {
             })?,
             attachments: d.list(limits::PARTS_MAX, |d| Ok(AttachmentId(d.array()?)))?,
             revision_state: RevisionState::decode(&mut d)?,
+            parent: (!d.is_empty()).then(|| Parent::decode(&mut d)).transpose()?,
         };
         d.finish()?;
         Ok(row)

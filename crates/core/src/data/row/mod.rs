@@ -102,6 +102,8 @@ pub struct HeadRow {
     pub revisions: u64,
     /// Open or closed.
     pub state: ConversationState,
+    /// If the last message is an annotation, the time of the last one that is not.
+    pub before_annotations: Option<TimeMs>,
 }
 
 /// The key sets that messages may refer to by number: those of the two newest days, in the order in which
@@ -185,6 +187,11 @@ impl ConversationRow {
 }
 
 impl HeadRow {
+    /// The time of the last message that is not an annotation, or of creation.
+    pub fn activity(&self) -> TimeMs {
+        self.before_annotations.unwrap_or(self.last_time)
+    }
+
     pub(super) fn key(id: &ConversationId) -> Vec<u8> {
         table::key(table::HEAD, &[id.as_bytes()])
     }
@@ -200,6 +207,9 @@ impl HeadRow {
             ConversationState::Open => e.u8(1),
             ConversationState::Closed(time) => e.u8(2).varint(time.0),
         };
+        if let Some(time) = self.before_annotations {
+            e.varint(time.0);
+        }
         e.finish()
     }
 
@@ -218,6 +228,7 @@ impl HeadRow {
                 2 => ConversationState::Closed(TimeMs(d.varint()?)),
                 unknown => return Err(DecodeError::UnknownTag(unknown)),
             },
+            before_annotations: (!d.is_empty()).then(|| d.varint().map(TimeMs)).transpose()?,
         };
         d.finish()?;
         Ok(row)

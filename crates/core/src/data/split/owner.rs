@@ -33,6 +33,7 @@ pub(super) fn is_by_conversation(table: u8) -> bool {
             | table::EDIT
             | table::DESK
             | table::LISTING
+            | table::CHILD
     )
 }
 

@@ -17,7 +17,7 @@ use crate::support::records::count;
 use crate::support::{Rows, run};
 
 pub(crate) const CHAT: ConversationId = ConversationId([0x11; 16]);
-const TENANT: Kid = Kid([0x31; 16]);
+pub(super) const TENANT: Kid = Kid([0x31; 16]);
 const DESK: u8 = 0x9b;
 const INDEX: u8 = 0x9c;
 const LISTING: u8 = 0x9d;
@@ -27,13 +27,15 @@ const CHANGE: u8 = 0x9f;
 pub(crate) const NOTE: AppendOptions = AppendOptions {
     is_private: true,
     is_backdated: false,
+    parent: None,
 };
 pub(crate) const BACKDATED: AppendOptions = AppendOptions {
     is_private: false,
     is_backdated: true,
+    parent: None,
 };
 
-fn numbered(number: u16) -> [u8; 16] {
+pub(super) fn numbered(number: u16) -> [u8; 16] {
     let mut bytes = [0x11; 16];
     bytes[..2].copy_from_slice(&number.to_be_bytes());
     bytes
@@ -89,7 +91,7 @@ fn note(number: u16) -> Operation<'static> {
     Operation::AppendWith(message(CHAT, number, 300), NOTE)
 }
 
-fn close(conversation: ConversationId, time: u64) -> Operation<'static> {
+pub(super) fn close(conversation: ConversationId, time: u64) -> Operation<'static> {
     let time = TimeMs(time);
     Operation::Close { conversation, time }
 }
@@ -102,7 +104,7 @@ pub(super) fn apply(rows: &mut Rows, operations: &[Operation<'_>]) -> Reply {
     replies(&answers).pop().expect("there is an operation")
 }
 
-fn inbox(rows: &Rows, owner: Kid) -> Vec<(ConversationId, u64)> {
+pub(super) fn inbox(rows: &Rows, owner: Kid) -> Vec<(ConversationId, u64)> {
     let query = ActivityBefore {
         owner,
         before: None,

@@ -1,9 +1,9 @@
 //! Generators of histories. They use few conversations, ids and people, so that operations often interact.
 
 use eunoe_core::data::{
-    Append, AppendOptions, AttachmentLink, CreateConversation, DeskAction, DropUpload, Edit, KeySetRef,
-    NewParticipant, Operation, ParticipantKind, ParticipantRef, Profile, Purge, Redact, RedactionReason,
-    Reply, Section, StoreChunk, decode_replies, encode_command, encode_operation,
+    Append, AppendOptions, AttachmentLink, ChildKind, CreateConversation, DeskAction, DropUpload, Edit,
+    KeySetRef, NewParticipant, Operation, Parent, ParticipantKind, ParticipantRef, Profile, Purge, Redact,
+    RedactionReason, Reply, Section, StoreChunk, decode_replies, encode_command, encode_operation,
 };
 use eunoe_core::record::Collection;
 use eunoe_types::{
@@ -289,17 +289,21 @@ fn batch() -> impl Strategy<Value = eunoe_core::data::Batch<'static>> {
 /// A history that also has the operations of a desk, and purges. It is separate from [`history`], because a
 /// late retry of such an operation takes effect again.
 pub(crate) fn desk_history() -> impl Strategy<Value = Vec<Operation<'static>>> {
-    let options = any::<(bool, bool)>().prop_map(|(is_private, is_backdated)| AppendOptions {
-        is_private,
-        is_backdated,
-    });
+    let kind = select(vec![ChildKind::Reply, ChildKind::Annotation]);
+    let parent = prop::option::of((message_id(), kind).prop_map(|(id, kind)| Parent { id, kind }));
+    let options =
+        (any::<(bool, bool)>(), parent).prop_map(|((is_private, is_backdated), parent)| AppendOptions {
+            parent,
+            is_private,
+            is_backdated,
+        });
     let purge = (1usize..3).prop_map(|count| Purge {
         first: 1,
         keys: [Kid([2; 16]), Kid([0x44; 16])][..count].to_vec(),
     });
     let one = prop_oneof![
         16 => operation(),
-        12 => (append(), options).prop_map(|(message, it)| Operation::AppendWith(message, it)),
+        24 => (append(), options).prop_map(|(message, it)| Operation::AppendWith(message, it)),
         12 => (conversation_id(), desk_action()).prop_map(|(id, action)| Operation::Desk(id, action)),
         2 => conversation_id().prop_map(Operation::RaiseVersion),
         4 => (0u64..2, conversation_id(), desk_action())

@@ -14,4 +14,5 @@ mod queries;
 mod records;
 mod split;
 mod stream;
+pub(crate) mod threads;
 mod version;

@@ -1,12 +1,13 @@
 //! Golden operations, replies and rows of a desk.
 
-use eunoe_core::data::{self, DataMachine, DeskAction, Operation, Rejection, Reply};
+use eunoe_core::data::{self, ChildKind, DataMachine, DeskAction, Operation, Rejection, Reply};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_types::TimeMs;
 
 use crate::control::group::kid;
 use crate::data::desk::{BACKDATED, CHAT, NOTE, agent, assign, create, message};
 use crate::data::generate;
+use crate::data::threads::write;
 use crate::support::table::{assert_golden, rows_of};
 use crate::support::{Rows, run};
 
@@ -62,6 +63,42 @@ const ROWS: &[(&str, &str)] = &[
     ),
 ];
 
+const PARENTS: &[(&str, &str)] = &[
+    (
+        "1111111111111111111111111111111111",
+        "0103af020100000000000001ae02",
+    ),
+    (
+        "14111111111111111111111111111111110000000000000001",
+        "0100011111111111111111111111111111ad020000000000",
+    ),
+    (
+        "14111111111111111111111111111111110000000000000002",
+        "0100021111111111111111111111111111ae0200000000000100011111111111111111111111111111",
+    ),
+    (
+        "14111111111111111111111111111111110000000000000003",
+        "0100031111111111111111111111111111af0200000000000200011111111111111111111111111111",
+    ),
+    ("9b11111111111111111111111111111111", "0100000001020003ad02"),
+    (
+        "ab111111111111111111111111111111110000000000000001010000000000000002",
+        "",
+    ),
+    (
+        "ab111111111111111111111111111111110000000000000001020000000000000003",
+        "",
+    ),
+    (
+        "private reply",
+        "1f1111111111111111111111111111111100021111111111111111111111111111ae0201212121212121212121212121212121210201610000000003000100011111111111111111111111111111",
+    ),
+    (
+        "annotation",
+        "1f1111111111111111111111111111111100031111111111111111111111111111af0201212121212121212121212121212121210201610000000002000200011111111111111111111111111111",
+    ),
+];
+
 #[test]
 fn operations_match_golden_bytes_and_decode() {
     let name = RecordName::new(Collection::Attribute, kid(0), [7]);
@@ -104,5 +141,33 @@ fn rows_and_replies_match_golden_bytes() {
     assert_eq!(
         data::decode_replies(&[1, 2, 31, 4, 31]),
         Ok(vec![Reply::Done, Reply::Rejected(Rejection::TooManyNotes)])
+    );
+}
+
+#[test]
+fn parents_match_golden_bytes() {
+    let operations = [
+        create(CHAT),
+        write(1, None, false),
+        write(2, Some((1, ChildKind::Reply)), true),
+        write(3, Some((1, ChildKind::Annotation)), false),
+    ];
+    let mut rows = Rows::default();
+    run(&DataMachine, &mut rows, &generate::commands(&operations), 1);
+    rows.0.retain(|key, _| [0x11, 0x14, 0x9b, 0xab].contains(&key[0]));
+    let mut found = rows_of(&rows);
+    for (name, operation) in ["private reply", "annotation"].into_iter().zip(&operations[2..]) {
+        found.push((name.to_owned(), data::encode_operation(operation)));
+    }
+    assert_golden(PARENTS, &found);
+    let rejections = [
+        Rejection::NoSuchParent,
+        Rejection::ParentIsNote,
+        Rejection::ParentHasParent,
+        Rejection::ParentPurposeDiffers,
+    ];
+    assert_eq!(
+        data::decode_replies(&[1, 4, 4, 33, 4, 34, 4, 35, 4, 36]),
+        Ok(rejections.map(Reply::Rejected).to_vec())
     );
 }

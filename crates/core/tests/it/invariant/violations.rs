@@ -3,14 +3,16 @@
 use std::collections::BTreeSet;
 
 use eunoe_core::control::Command;
-use eunoe_core::data::{DataMachine, Operation};
+use eunoe_core::data::{ChildKind, DataMachine, Operation};
 use eunoe_core::invariant::{Invariant, Pass};
 use eunoe_core::record::{Collection, Expected, RecordName};
 use eunoe_types::GroupId;
 
 use crate::control::group::{BOOT, Group, TENANT, erasure_id, kid, request};
 use crate::control::rights::{HOLD, place, write};
+use crate::data::desk::{CHAT, create};
 use crate::data::generate::commands;
+use crate::data::threads::write as write_message;
 use crate::golden::data_commands::operations;
 use crate::support::records::put;
 use crate::support::table::unhex;
@@ -126,6 +128,20 @@ const VIOLATIONS: &[Violation] = &[
         change_first(rows, 0x11, 9, 3)
     }),
     (Invariant::ClosedListed, DATA, |rows| remove_last(rows, 0x1a)),
+    (Invariant::ChildrenListed, DATA, |rows| {
+        let reply = write_message(2, Some((1, ChildKind::Reply)), false);
+        *rows = Rows::default();
+        run(
+            &DataMachine,
+            rows,
+            &commands(&[create(CHAT), write_message(1, None, false), reply]),
+            1,
+        );
+        remove_last(rows, 0xab);
+    }),
+    (Invariant::ChildrenListed, DATA, |rows| {
+        add(rows, &[&[0xab], &[1; 33]], b"")
+    }),
     (Invariant::ActivityListed, DATA, |rows| {
         remove_from_index(rows, 0x9d)
     }),

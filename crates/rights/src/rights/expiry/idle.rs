@@ -62,7 +62,7 @@ impl Idle {
                         if is_empty {
                             NEXT_PASS
                         } else {
-                            head.last_time.after_days(it.days)
+                            head.activity().after_days(it.days)
                         },
                     ));
                 }
@@ -97,7 +97,7 @@ impl RightsService {
     /// Returns whether a conversation is open, idle since its last message and its last reopening, and not erased.
     async fn is_idle(&self, it: Candidate, head: &HeadRow, now: TimeMs) -> ApiResult<bool> {
         if head.state != ConversationState::Open
-            || !has_passed(head.last_time, it.days, now)
+            || !has_passed(head.activity(), it.days, now)
             || !self.context.groups.is_in_use(it.id.kid())?
         {
             return Ok(false);
