@@ -39,6 +39,28 @@ def test_each_text_is_stored_once_and_found_with_its_author(framework, client):
         assert (author.kind == VISITOR, author.subject == PERSON) == (text.startswith("question"),) * 2
 
 
+def test_an_annotation_is_no_part_of_a_thread(framework, client):
+    def annotate(author):
+        [thread] = threads(client)
+        first = client.get_message(thread.id, 1, purpose="support")
+        client.conversation(id=thread.id, purpose="support", author=author).annotate(first.id, "vote", "up")
+
+    framework.talk()
+    for author in (eunoe.visitor(PERSON), eunoe.agent("erased"), eunoe.agent("restricted")):
+        annotate(author)
+    framework.during_tool = lambda: annotate(eunoe.visitor(PERSON))
+    framework.talk()
+    client.erase_subject("erased")
+    client.restrict("restricted", types.RestrictionGround.RESTRICTION_GROUND_ACCURACY)
+    framework.talk()
+    annotate(eunoe.visitor(PERSON))
+    if isinstance(framework, LangGraph):
+        framework.saver.prune(["thread"])
+    assert framework.history() == framework.expected(1, 2, 3)
+    stored = client.messages(threads(client)[0].id, purpose="support")
+    assert [it.annotation.value for it in stored if it.HasField("annotation")] == ["up", "", "", "up", "up", "up"]
+
+
 def test_a_thread_whose_start_is_gone_continues_with_a_turn_of_the_user(framework, client, monkeypatch):
     """A message that is about `day` loses its key with `day`, as one does whose day expires."""
     plain, is_old = content.message, [True]

@@ -17,7 +17,7 @@ from chatkit.types import (
     ThreadMetadata,
 )
 
-from eunoe import errors, types
+from eunoe import content, errors, types
 from eunoe.adapters.agents import EunoeSession
 from eunoe.adapters.chatkit import EunoeStore
 
@@ -76,6 +76,25 @@ def test_a_session_is_cleared_and_compacted_any_number_of_times(client):
         asyncio.run(session(client).add_items(items_of("next")))
         assert asyncio.run(session(client).get_items()) == items_of(f"summary {turn}", "next")
     assert [it.parts[0].text for it in stored(client) if it.parts and it.parts[0].text] == ["summary 9", "next"]
+
+
+def test_a_pop_and_a_compaction_leave_annotations_alone(client, monkeypatch):
+    asyncio.run(session(client).add_items(items_of("old", "popped")))
+    [thread] = client.conversations("anna", purpose="support")
+    chat = client.conversation(id=thread.id, purpose="support", author=content.visitor("anna"))
+    rated, plain, late = stored(client)[0].id, client.append_atomically, ["down"]
+    chat.annotate(rated, "vote", "up")
+    assert [asyncio.run(session(client).pop_item())] == items_of("popped")
+
+    def annotate_first(*arguments, **options):
+        if late:
+            chat.annotate(rated, "vote", late.pop())
+        return plain(*arguments, **options)
+
+    monkeypatch.setattr(client, "append_atomically", annotate_first)
+    compact(session(client), items_of("summary"))
+    assert asyncio.run(session(client).get_items()) == items_of("summary")
+    assert [it.annotation.value for it in stored(client) if it.HasField("annotation")] == ["up", "down"]
 
 
 def test_a_compaction_leaves_the_summary_or_the_old_items(client, cluster, context, monkeypatch):

@@ -84,6 +84,36 @@ def test_a_note_is_not_sent_until_the_cluster_is_upgraded(client, node):
     assert [name for name, _ in node.requests] == ["GetStatus"] * 4 + ["AppendMessage"] * 2
 
 
+def test_no_parent_is_sent_until_the_cluster_is_upgraded(client, node):
+    reply = types.MessageInput(conversation_id=CHAT, parent_message_id=CHAT)
+    node.script["GetConversation"] = [types.GetConversationResponse(conversation={"id": CHAT})]
+    node.script["ListMessages"] = [
+        types.ListMessagesResponse(next_page_token="next"),
+        *[types.ListMessagesResponse(messages=[{"seq": 1}])] * 2,
+    ]
+    node.script["AppendMessage"] = [types.AppendMessageResponse()]
+    chat = client.conversation(id=CHAT, purpose="support", author=AGENT)
+    assert [it["seq"] for it in chat.roots()] == [1]
+    # At first the node does not implement the call.
+    for script in ({}, {"DescribeCaller": [types.DescribeCallerResponse(cluster_version=16)] * 5}):
+        node.script |= script
+        refusals = client.append_many([reply])
+        for call in (
+            lambda: chat.send("reply", parent_id=CHAT),
+            lambda: chat.annotate(CHAT, "vote", "up"),
+            lambda: chat.thread(CHAT),
+            lambda: client.append_atomically([reply]),
+        ):
+            with pytest.raises(errors.FailedPreconditionError) as raised:
+                call()
+            refusals.append(raised.value)
+        assert {(it.reason, it.outcome) for it in refusals} == {("UPGRADE_UNDER_WAY", "no_effect")}
+    node.script["DescribeCaller"] = [types.DescribeCallerResponse(cluster_version=17)]
+    chat.annotate(CHAT, "vote", "up")
+    chat.thread(CHAT)
+    assert [name for name, _ in node.requests[3:]] == ["DescribeCaller"] * 6 + ["AppendMessage", "ListMessages"]
+
+
 def test_an_unknown_outcome_outranks_a_partial_one_and_names_the_request_id(client, node):
     node.script["AppendMessage"] = [
         status("UNAVAILABLE", "NO_QUORUM", "unknown"),

@@ -1,6 +1,6 @@
 """The values that a conversation object returns. `json.dumps` accepts them. Times are in RFC 3339."""
 
-from typing import Literal, TypedDict
+from typing import Literal, NotRequired, TypedDict
 
 from . import types
 from .content import text_of
@@ -25,7 +25,22 @@ class Attachment(TypedDict):
     size: int
 
 
+class Annotation(TypedDict):
+    """One author's state on a message, such as a reaction or a rating."""
+
+    name: str
+    """Empty if the annotation is unreadable."""
+    value: str
+    """Empty if the author takes it back."""
+    author: str
+    seq: int
+    """Of the message that stores it."""
+    private: bool
+
+
 class Message(TypedDict):
+    """The SDK sets every key. `NotRequired` is for programs that build a message themselves."""
+
     id: str
     seq: int
     time: str | None
@@ -38,6 +53,16 @@ class Message(TypedDict):
     private: bool
     state: str
     """`ok`, or why content is missing, such as `erased`."""
+    parent_id: NotRequired[str | None]
+    """The message that it replies to or annotates. `None` for a root."""
+    replies: NotRequired[int]
+    """The number of its replies. Only `history`, `roots`, `thread` and the view compute it and `annotations`."""
+    annotations: NotRequired[list[Annotation]]
+    """The current annotation of each author, name and privacy, oldest first."""
+    more_annotations: NotRequired[bool]
+    """Whether `roots` or `thread` computed `annotations` from only the newest 256."""
+    annotation: NotRequired[Annotation | None]
+    """Set if the message itself is an annotation of its parent."""
 
 
 class Erasure(TypedDict):
@@ -68,7 +93,7 @@ class View(TypedDict):
     state: Literal["loading", "open", "closed", "gone"]
     """`gone` if it is erased, or may no longer be read. It then has no messages."""
     messages: list[Message]
-    """The newest messages without a gap, oldest first, each with its current content."""
+    """The newest messages without a gap, oldest first, each with its current content. None is an annotation."""
     has_older: bool
 
 
@@ -126,7 +151,17 @@ def message(stored: types.Message) -> Message:
         attachments=[Attachment(id=it.id, name=it.name, content_type=it.content_type, size=it.size) for it in files],
         private=stored.private,
         state=_label(types.ContentState.items(), stored.state, "CONTENT_STATE_"),
+        parent_id=stored.parent_message_id or None,
+        replies=stored.replies,
+        annotations=[_annotation(it) for it in stored.annotations],
+        more_annotations=stored.more_annotations,
+        annotation=_annotation(stored.annotation) if stored.HasField("annotation") else None,
     )
+
+
+def _annotation(stored: types.Annotation) -> Annotation:
+    author = stored.author.subject
+    return Annotation(name=stored.name, value=stored.value, author=author, seq=stored.seq, private=stored.private)
 
 
 def _label(names: list[tuple[str, int]], value: int, prefix: str) -> str:

@@ -120,7 +120,7 @@ class Run:
 
     def _catch_up(self) -> None:
         """Passes the records of other runs, and forgets those that have been pruned."""
-        for message in self.threads.messages(self.conversation, from_seq=self._head + 1):
+        for message in self.threads.messages(self.conversation, from_seq=self._head + 1, annotations=True):
             self._head = message.seq
             if message.state == OK and records.kind_and_key(content_type_of(message))[0] == "pruned":
                 self._known.keep(set(self.reader().payload(message)["records"]))

@@ -114,13 +114,22 @@ class Threads:
         return not self.client.redact(conversation, seq, reason, purpose=self.purpose).replayed
 
     def messages(
-        self, conversation: str, *, backward: bool = False, from_seq: int | None = None, page_size: int = _PAGE_MAX
+        self,
+        conversation: str,
+        *,
+        backward: bool = False,
+        from_seq: int | None = None,
+        page_size: int = _PAGE_MAX,
+        annotations: bool = False,
     ) -> Iterator[types.Message]:
-        """Yields also the messages that are gone. One that is only withheld raises an error."""
+        """Yields also the messages that are gone. One that is only withheld raises an error.
+
+        An annotation is no part of a thread, but it has a position. A caller that needs the head sets `annotations`.
+        """
         stored = self.client.messages(
             conversation, purpose=self.purpose, backward=backward, from_seq=from_seq, page_size=page_size
         )
-        return map(_unless_withheld, stored)
+        return (_unless_withheld(it) for it in stored if annotations or not it.HasField("annotation"))
 
     def select(self, conversation: str, seqs: Iterable[int]) -> Iterator[types.Message]:
         """Like `messages`, but yields only these. A node of release 0.2.0 also sends the ones in between."""
@@ -186,7 +195,7 @@ class Threads:
 
 
 def _unless_withheld(message: types.Message) -> types.Message:
-    if message.state == _WITHHELD:
+    if message.state == _WITHHELD and not message.HasField("annotation"):
         raise FailedPreconditionError("RESTRICTED", "a message of the thread may not be processed")
     return message
 

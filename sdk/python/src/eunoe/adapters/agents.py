@@ -10,7 +10,7 @@ from agents.memory.session import await_session_mutation
 from agents.memory.session_settings import coerce_session_settings, resolve_session_limit
 
 from .. import content, types
-from ..errors import FailedPreconditionError
+from ..errors import AbortedError, FailedPreconditionError
 from ..sync import Client
 from . import _texts
 from ._threads import OK, Record, Threads, content_type_of, erased, required
@@ -135,11 +135,11 @@ class EunoeSession:
 
     def _replace(self, records: list[Record]) -> None:
         threads, conversation = self._threads, self._conversation(creates=True)
-        old = list(threads.messages(conversation))
+        old = list(threads.messages(conversation, annotations=True))
         end = Record(threads.author("state", self._person), [], str(len(records)).encode(), _COMPACTION)
-        threads.append(conversation, [*records, end], len(old))
+        self._append_after(conversation, len(old), [*records, end])
         try:
-            for message in old:
+            for message in (it for it in old if not it.HasField("annotation")):
                 # A private note without an item is a desk's own.
                 if message.state == OK and (not message.private or content_type_of(message) == _texts.JSON):
                     threads.redact(conversation, message.seq)
@@ -147,6 +147,19 @@ class EunoeSession:
             # The history is replaced. The next compaction removes what the hold has kept.
             if error.reason != "LEGAL_HOLD":
                 raise
+
+    def _append_after(self, conversation: str, head: int, records: list[Record]) -> None:
+        """Fails if anything but annotations follows `head`."""
+        while True:
+            try:
+                return self._threads.append(conversation, records, head)
+            except AbortedError as error:
+                if error.reason != "HEAD_DIFFERS":
+                    raise
+                newer = list(self._threads.messages(conversation, from_seq=head + 1, annotations=True))
+                if not newer or not all(it.HasField("annotation") for it in newer):
+                    raise
+                head = newer[-1].seq
 
     def _pop(self) -> TResponseInputItem | None:
         for seq, item in self._newest_first(16):

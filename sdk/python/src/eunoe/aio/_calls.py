@@ -17,6 +17,9 @@ from ._pool import Pool
 _LEADER = "eunoe-leader"
 # The first cluster version that stores private notes and the times of messages.
 _NOTES_VERSION = 7
+# The first cluster version that stores the parents of messages.
+_THREADS_VERSION = 17
+_DESCRIBE_CALLER = Method("/eunoe.cluster.v1.ClusterService/DescribeCaller", types.DescribeCallerResponse)
 _GET_STATUS = Method("/eunoe.cluster.v1.ClusterService/GetStatus", types.GetStatusResponse)
 _LIST_INBOX = Method("/eunoe.desk.v1.DeskService/ListInbox", types.ListInboxResponse)
 _PUT_ATTACHMENT = Method("/eunoe.chat.v1.ChatService/PutAttachment", types.PutAttachmentResponse)
@@ -30,7 +33,7 @@ class Calls:
         self.pool = Pool(context)
         self._has_token = context.token is not None
         self._token_can_change = self._has_token and not isinstance(context.token, str)
-        self._stores_notes = False
+        self._stores_notes = self._stores_threads = False
 
     def is_temporary(self, error: EunoeError) -> bool:
         """Whether the same read may succeed later, so that a reader without a deadline waits."""
@@ -45,6 +48,8 @@ class Calls:
 
     async def unary(self, method: Method[Response], request: Message, attempts: Attempts | None = None) -> Response:
         request = _method.completed(request, self.tenant)
+        if _method.needs_threads(request):
+            await self._require_threads()
         for message in _method.messages_of(request):
             if message.private or message.HasField("time"):
                 await self._require_notes(message.purpose)
@@ -94,6 +99,23 @@ class Calls:
                     furthest = upload.sent
                     attempts.renew()
                 await sleep(attempts.backoff(error))
+
+    async def _require_threads(self) -> None:
+        """Fails if the cluster is too old. It would store a reply as a root, and list all messages as a thread."""
+        if self._stores_threads:
+            return
+        try:
+            version = (await self.unary(_DESCRIBE_CALLER, types.DescribeCallerRequest())).cluster_version
+        except EunoeError as error:
+            if error.reason != "UNIMPLEMENTED":
+                # The request was not sent, whatever happened to this read.
+                error.outcome = Outcome.NO_EFFECT
+                raise
+            version = 0
+        if version < _THREADS_VERSION:
+            problem = "the cluster has no replies or annotations until it is fully upgraded"
+            raise FailedPreconditionError("UPGRADE_UNDER_WAY", problem)
+        self._stores_threads = True
 
     async def _require_notes(self, purpose: str) -> None:
         """Fails if the cluster is too old. It would ignore the fields, and show a private note to the visitor."""

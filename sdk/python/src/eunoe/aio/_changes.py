@@ -29,11 +29,15 @@ def _saved(positions: MutableMapping[str, str], key: str, pattern: str) -> str:
 
 
 class Changes(Base):
-    async def changes(self, *, purpose: str, positions: MutableMapping[str, str]) -> AsyncIterator[plain.Change]:
+    async def changes(
+        self, *, purpose: str, positions: MutableMapping[str, str], annotations: bool = False
+    ) -> AsyncIterator[plain.Change]:
         """Yields each new message of the tenant at least once. It counts as handled when you ask for the next.
 
         `positions` gets ids and numbers, and no content. If it is empty, the changes start with the iteration, and
         may include messages of the minute before. Temporary failures are retried without a deadline.
+
+        Messages that are annotations are left out, unless `annotations` is set.
         """
         if not purpose:
             raise InvalidArgumentError("INVALID_ARGUMENT", "changes need a purpose", field="purpose")
@@ -48,7 +52,8 @@ class Changes(Base):
                         since = since or str(response.time.ToMilliseconds() - _SKEW_MS)
                         for head in response.heads:
                             async for change in self._unhandled(head, purpose, positions, int(since)):
-                                yield change
+                                if annotations or change["message"]["annotation"] is None:
+                                    yield change
                         for erased in response.erased_ids:
                             positions.pop(erased, None)
                         if (reached := f"{since} {response.position}") != saved:

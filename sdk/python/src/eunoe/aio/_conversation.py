@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any, Literal, Self, overload
 
 from .. import content, plain, types
+from .._fold import fold
 from ..errors import EunoeError, InvalidArgumentError
 from ._chat import Chat
 from ._desk import Desk
@@ -44,9 +45,17 @@ class Conversation:
         return self._feed.connection
 
     async def send(
-        self, *parts: str | types.Part, files: Sequence[content.File] = (), private: bool = False, request_id: str = ""
+        self,
+        *parts: str | types.Part,
+        files: Sequence[content.File] = (),
+        private: bool = False,
+        parent_id: str | None = None,
+        request_id: str = "",
     ) -> plain.Ack:
-        """Appends a message, or an agent's private note. To repeat a failed call, pass its error's `request_id`."""
+        """Appends a message, or an agent's private note. To repeat a failed call, pass its error's `request_id`.
+
+        `parent_id` makes it a reply to that message, which must be a root.
+        """
         if not isinstance(files, Sequence) or not all(isinstance(it, content.File) for it in files):
             raise invalid("files", "expected a list of eunoe.File")
         request_id = request_id or secrets.token_hex(16)
@@ -56,6 +65,7 @@ class Conversation:
             parts=content.parts_of(tuple(it for it in parts if it != "" or not files)),
             purpose=self._purpose,
             private=private,
+            parent_message_id=parent_id,
             request_id=request_id,
         )
         try:
@@ -70,14 +80,44 @@ class Conversation:
             raise
         return plain.ack(response.ack)
 
+    async def annotate(
+        self, message_id: str, name: str, value: str, *, private: bool = False, request_id: str | None = None
+    ) -> plain.Ack:
+        """Sets the author's annotation of a message, also in a closed conversation. An empty value takes it back."""
+        message = types.MessageInput(
+            conversation_id=self.id,
+            author=self._author,
+            purpose=self._purpose,
+            private=private,
+            parent_message_id=message_id,
+            annotation=types.Annotation(name=name, value=value),
+            request_id=request_id,
+        )
+        response = await self._client.services.chat.append_message(types.AppendMessageRequest(message=message))
+        self._feed.refresh()
+        return plain.ack(response.ack)
+
     async def history(self) -> list[plain.Message]:
-        """Returns all messages, oldest first."""
-        return [plain.message(it) async for it in self._client.messages(self.id, purpose=self._purpose)]
+        """Returns all messages, replies included, oldest first. Annotations are in the messages that they are for."""
+        return fold([plain.message(it) async for it in self._client.messages(self.id, purpose=self._purpose)])
+
+    async def roots(self) -> list[plain.Message]:
+        """Returns the messages without a parent, oldest first."""
+        return await self._list(types.ListMessagesRequest(roots_only=True))
+
+    async def thread(self, message_id: str) -> list[plain.Message]:
+        """Returns the replies to a message, oldest first."""
+        return await self._list(types.ListMessagesRequest(replies_to=message_id))
+
+    async def _list(self, request: types.ListMessagesRequest) -> list[plain.Message]:
+        request.conversation.id, request.purpose = self.id, self._purpose
+        pages = self._client.services.chat.list_messages_pages(request)
+        return [plain.message(it) async for page in pages for it in page.messages]
 
     async def follow(self, *, after_seq: int = 0) -> AsyncIterator[plain.Message]:
         """Yields the history and then each new message, once and in order, until `end` or `close`.
 
-        Temporary failures are retried without a deadline.
+        It leaves annotations out. Temporary failures are retried without a deadline.
         """
         name = content.name_of(self.id)
         request = types.TailConversationRequest(conversation=name, purpose=self._purpose, after_seq=after_seq)
@@ -88,14 +128,14 @@ class Conversation:
                     continue
                 if event.HasField("closed"):
                     return
-                if event.HasField("message"):
+                if event.HasField("message") and not event.message.HasField("annotation"):
                     yield plain.message(event.message)
         finally:
             subscription.close()
 
     @overload
     def on(
-        self, event: Literal["message", "change"], handler: Callable[[plain.Message], object]
+        self, event: Literal["message", "change", "annotation"], handler: Callable[[plain.Message], object]
     ) -> Callable[[], None]: ...
 
     @overload
@@ -123,6 +163,8 @@ class Conversation:
 
         One thread or task calls the handlers of this object in turn. A handler that raises is removed, and the `error`
         handlers get the exception. They also get failures of the stream, which continues if the error is `retryable`.
+
+        `message` leaves out the messages that are annotations, and `annotation` has only those. Both end with `closed`.
         """
         if event not in EVENTS:
             raise invalid("event", f"expected one of {', '.join(EVENTS)}")

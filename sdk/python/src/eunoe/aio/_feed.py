@@ -18,8 +18,10 @@ from ._hub import Hub, Subscription
 from ._timeline import Timeline
 
 # The handlers of these end when the conversation is closed.
-_UNTIL_CLOSED = ("message", "change", "reset", "typing", "closed")
+_UNTIL_CLOSED = ("message", "annotation", "change", "reset", "typing", "closed")
 _SUBSCRIBING = (*_UNTIL_CLOSED, "view")
+# The handlers of these get the earlier messages first.
+_READING = ("message", "annotation")
 EVENTS = (*_SUBSCRIBING, "connection", "error")
 _UNREADABLE = (errors.NotFoundError, errors.PermissionDeniedError, errors.FailedPreconditionError)
 _PAGE_SIZE = 1_000
@@ -75,6 +77,11 @@ class Feed:
             timeline.wants_older = True
             self._wake()
 
+    def refresh(self) -> None:
+        """Makes the view of a closed conversation show a new annotation without waiting for the poll."""
+        if (subscription := self._subscription) is not None:
+            subscription.refresh()
+
     def close(self) -> None:
         self._remove(self._listeners)
 
@@ -117,7 +124,7 @@ class Feed:
             await self._report_state(subscription.state, subscription.failure)
             await self._show()
             ending = self._of(*_UNTIL_CLOSED)
-            if is_closing and not any(it.event == "message" and it.is_behind for it in ending):
+            if is_closing and not any(it.event in _READING and it.is_behind for it in ending):
                 is_closing = False
                 for listener in ending:
                     if listener.event == "closed":
@@ -140,7 +147,7 @@ class Feed:
                 read_at = time.monotonic() + _RETRY_SECONDS / 10
 
     def _is_behind(self) -> bool:
-        return any(it.is_behind for it in self._of("message")) or bool(self._timeline and self._timeline.is_behind)
+        return any(it.is_behind for it in self._of(*_READING)) or bool(self._timeline and self._timeline.is_behind)
 
     async def _read(self) -> bool:
         """Reads a page for each handler that lacks one. Returns false after a temporary failure."""
@@ -148,7 +155,7 @@ class Feed:
             if self._timeline is not None:
                 await self._timeline.read()
                 await self._show()
-            for reader in self._of("message"):
+            for reader in self._of(*_READING):
                 if reader.is_behind:
                     await self._catch_up(reader)
         except EunoeError as error:
@@ -166,8 +173,13 @@ class Feed:
         page = await self._client.services.chat.list_messages(request)
         reader.is_behind = bool(page.next_page_token)
         for message in page.messages:
-            reader.next_seq = message.seq + 1
-            await self._call(reader, plain.message(message))
+            await self._advance(reader, message)
+
+    async def _advance(self, reader: _Listener, stored: types.Message) -> None:
+        reader.next_seq = stored.seq + 1
+        # The event `message` has no annotations, so that a bot does not answer a rating.
+        if stored.HasField("annotation") == (reader.event == "annotation"):
+            await self._call(reader, plain.message(stored))
 
     async def _apply(self, event: types.TailConversationResponse) -> None:
         kind = event.WhichOneof("event")
@@ -184,7 +196,7 @@ class Feed:
             self._timeline.close()
 
     async def _add(self, stored: types.Message) -> None:
-        readers = self._of("message")
+        readers = self._of(*_READING)
         # A node reports no change of a message that it has yet to send, but a page may have had it before the change.
         is_changed = bool(stored.edits) or stored.HasField("redaction")
         if is_changed and any(it.next_seq > stored.seq for it in readers):
@@ -195,8 +207,7 @@ class Feed:
             self._timeline.add(plain.message(stored))
         for reader in readers:
             if stored.seq == reader.next_seq:
-                reader.next_seq += 1
-                await self._call(reader, plain.message(stored))
+                await self._advance(reader, stored)
             elif stored.seq > reader.next_seq:
                 reader.is_behind = True
 

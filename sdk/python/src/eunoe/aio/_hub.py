@@ -21,7 +21,7 @@ from ._calls import Calls
 _TAILS = Method("/eunoe.chat.v1.ChatService/TailConversations", types.TailConversationsResponse)
 # A reader with this many waiting events is unsubscribed until it has taken them, so that it delays no other.
 _BACKLOG_MAX = 1_000
-# A closed conversation has no subscription, but can still be redacted, erased or reopened.
+# A closed conversation has no subscription, but can still be annotated, redacted, erased or reopened.
 _CLOSED_POLL_SECONDS = 15.0
 _FAILURES_UNTIL_OFFLINE = 3
 
@@ -133,6 +133,8 @@ class Subscription:
         # When to subscribe. `None` while it is subscribed.
         self._due: float | None = 0
         self._failures = 0
+        # Whether this client has written since it subscribed. The event `closed` may precede that write.
+        self._is_stale = False
         self._last_seq = request.after_seq if request.HasField("after_seq") else None
         self.state: plain.ConnectionState = "connecting"
         self.failure: EunoeError | None = None
@@ -140,10 +142,13 @@ class Subscription:
 
     async def next(self, timeout: float | None = None) -> types.TailConversationResponse | None:
         """Returns the next event, or `None` after anything else. Raises a failure that is permanent."""
+        if self._is_stale:
+            self.hurry()
         if self._due is not None:
             if (left := self._due - time.monotonic()) > 0:
                 timeout = left if timeout is None else min(left, timeout)
             elif not self._events.size():
+                self._is_stale = False
                 self._due, self._number = None, self._hub.add(self._request, self._events)
         item = await self._events.get(timeout)
         if isinstance(item, types.TailConversationResponse) and item.HasField("message"):
@@ -179,6 +184,11 @@ class Subscription:
         """Asks immediately whether a closed conversation has changed. Only the reader may call it."""
         if self._due is not None and not self._failures:
             self._due = 0
+
+    def refresh(self) -> None:
+        """Like `hurry`, but any thread may call it, and it also applies to a `closed` that has yet to arrive."""
+        self._is_stale = True
+        self.wake()
 
     def wake(self) -> None:
         """Makes `next` return. Any thread may call it."""
