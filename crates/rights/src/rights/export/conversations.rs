@@ -12,13 +12,13 @@ use eunoe_chat::storage::content::PartContent;
 use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::storage::scan;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::data::{self, ConversationRow, MessageRow, ParticipantKind, ParticipantRow};
+use eunoe_core::data::{self, ConversationRow, MessageRow, ParticipantKind};
 use eunoe_proto::chat::{Attachment, Heartbeat};
 use eunoe_proto::rights::AttachmentPiece;
 use eunoe_proto::rights::export_subject_response::Item;
 use eunoe_types::{AttachmentId, ConversationId, Fault, KeyRefs, Kid, Seq};
 
-use super::scope::{Scope, Share};
+use super::scope::{Author, Scope, Share};
 use super::stream::{Export, ExportItem};
 
 /// Number of uploads read per batch.
@@ -142,25 +142,12 @@ impl Export {
                 .purposes
                 .get(usize::from(message.purpose))
                 .map_or("", String::as_str);
-            let mut is_blocked = false;
-            for set in message
-                .sections
-                .iter()
-                .filter_map(|section| page.key_sets.get(&section.key_set))
-            {
-                is_blocked |= self.is_blocked_by_another(&set.refs, purpose)?;
-            }
-            Ok((message.participant, self.covers(purpose), is_blocked))
+            let (is_blocked, is_owner) = self.owners_of(message, &page, (row.principal, purpose))?;
+            Ok((message.participant, self.covers(purpose), is_blocked, is_owner))
         };
         let facts = page.messages.iter().map(facts).collect::<ApiResult<Vec<_>>>()?;
-        let mut keys = BTreeSet::from([id.kid()]);
-        for set in page.key_sets.values() {
-            if rights.context.keys.content_key(&set.refs)?.is_some() {
-                keys.extend(set.refs.as_slice().iter().map(|key| key.kid));
-            }
-        }
-        let (keys, sent): (Arc<[Kid]>, u64) = (keys.into_iter().collect(), self.summary.messages);
-        for (mut message, (number, is_covered, is_blocked)) in rights
+        let (keys, sent) = (self.keys_of(id, &page)?, self.summary.messages);
+        for (mut message, (number, is_covered, is_blocked, is_owner)) in rights
             .cipher
             .decrypt_page(id, &Permitted::for_subject_export(page.into()))?
             .into_iter()
@@ -173,7 +160,17 @@ impl Export {
             })?;
             if !is_covered
                 || !self
-                    .select_parts(scope, (author, is_blocked), &mut message)
+                    .select_parts(
+                        scope,
+                        (
+                            Author {
+                                row: author,
+                                is_owner,
+                            },
+                            is_blocked,
+                        ),
+                        &mut message,
+                    )
                     .await?
             {
                 continue;
@@ -191,6 +188,40 @@ impl Export {
             self.send_record(Item::Heartbeat(Heartbeat {})).await?;
         }
         Ok(Some(last))
+    }
+
+    /// Returns whether another owner blocks a message, and [`Author::is_owner`].
+    fn owners_of(
+        &self,
+        message: &MessageRow,
+        page: &data::Page,
+        (principal, purpose): (Kid, &str),
+    ) -> ApiResult<(bool, bool)> {
+        let author = page
+            .participants
+            .get(&message.participant)
+            .filter(|it| it.kid != principal);
+        let (mut is_blocked, mut is_owner) = (false, !message.sections.is_empty());
+        for set in message
+            .sections
+            .iter()
+            .filter_map(|it| page.key_sets.get(&it.key_set))
+        {
+            is_blocked |= self.is_blocked_by_another(&set.refs, purpose)?;
+            is_owner &= author.is_some_and(|it| set.refs.contains(it.kid));
+        }
+        Ok((is_blocked, is_owner))
+    }
+
+    /// Returns the keys on which the readable content of a page depends.
+    fn keys_of(&self, id: &ConversationId, page: &data::Page) -> ApiResult<Arc<[Kid]>> {
+        let mut keys = BTreeSet::from([id.kid()]);
+        for set in page.key_sets.values() {
+            if self.rights.context.keys.content_key(&set.refs)?.is_some() {
+                keys.extend(set.refs.as_slice().iter().map(|key| key.kid));
+            }
+        }
+        Ok(keys.into_iter().collect())
     }
 
     /// Returns whether another owner of content is restricted, or has ended the purpose for which it was
@@ -233,7 +264,7 @@ impl Export {
     async fn select_parts(
         &mut self,
         scope: &Scope<'_>,
-        (author, is_blocked): (&ParticipantRow, bool),
+        (author, is_blocked): (Author<'_>, bool),
         message: &mut MessageView,
     ) -> ApiResult<bool> {
         let mut is_exported = message.parts.is_empty() && scope.share(author, &[]) != Share::Unrelated;
@@ -250,7 +281,7 @@ impl Export {
                         .any(|kid| scope.own.contains(kid)),
                 );
             }
-            if is_blocked && !about.is_empty() && !scope.own.contains(&author.kid) {
+            if is_blocked && (author.is_owner || !about.is_empty()) && !scope.own.contains(&author.row.kid) {
                 // The part is also the data of the person who blocks it.
                 about.push(false);
             }

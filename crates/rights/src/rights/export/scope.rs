@@ -16,6 +16,14 @@ pub(super) enum Share {
     Unrelated,
 }
 
+/// The author of a message.
+#[derive(Clone, Copy)]
+pub(super) struct Author<'a> {
+    pub(super) row: &'a ParticipantRow,
+    /// Whether all of the message is encrypted under their key, other than as the conversation's principal.
+    pub(super) is_owner: bool,
+}
+
 /// The person's place in one conversation.
 pub(super) struct Scope<'a> {
     /// The person's keys.
@@ -38,10 +46,17 @@ impl Scope<'_> {
     }
 
     /// Classifies a part. `about` has, for each person whom it names, whether that is the exported person.
-    pub(super) fn share(&self, author: &ParticipantRow, about: &[bool]) -> Share {
+    pub(super) fn share(
+        &self,
+        Author {
+            row: author,
+            is_owner,
+        }: Author<'_>,
+        about: &[bool],
+    ) -> Share {
         let is_author = self.own.contains(&author.kid);
         let writes_for_self = author.kind == ParticipantKind::Visitor || self.profile == Profile::Peer;
-        let is_provided = is_author && writes_for_self;
+        let is_provided = is_author && (writes_for_self || is_owner);
         let is_named = about.contains(&true);
         let concerns_person = match self.is_portable {
             true => is_provided,
@@ -79,7 +94,8 @@ mod tests {
             is_portable,
         };
         let sealed = Vec::new();
-        scope.share(&ParticipantRow { kid, kind, sealed }, about)
+        let row = &ParticipantRow { kid, kind, sealed };
+        scope.share(Author { row, is_owner: false }, about)
     }
 
     #[test]
