@@ -35,6 +35,8 @@ values! {
     Note = "note",
     /// The data part in which an SDK stores an agent framework's item.
     AgentItem = "agent_item",
+    /// The name and value of an annotation.
+    Annotation = "annotation",
     /// Any other data part.
     Data = "data",
     /// The name of an attachment.
@@ -173,7 +175,7 @@ impl Value {
         let (mask, lookup, end, export, restore, moves) = match self {
             Self::Text | Self::AttachmentName | Self::Title => (text, contains, Purpose, every, journal, line),
             Self::Note | Self::Label | Self::Field => (text, contains, Purpose, by_staff, journal, line),
-            Self::AgentItem => (json, contains, Purpose, every, journal, line),
+            Self::AgentItem | Self::Annotation => (json, contains, Purpose, every, journal, line),
             Self::Data | Self::Attachment => (No(OPAQUE), No(OPAQUE), Purpose, every, journal, line),
             Self::ExternalRef => (No(IDENTIFIER), contains, Conversation, every, No(UNCHANGED), line),
             Self::Reference => (No(IDENTIFIER), equals, Person, every, No(UNCHANGED), line),

@@ -17,7 +17,7 @@ use crate::commands::accountability::recipient::RecipientCommand;
 use crate::commands::accountability::ropa::RopaArgs;
 use crate::commands::audit::AuditCommand;
 use crate::commands::chat::args::{
-    AppendArgs, AttachCommand, ConversationCommand, EditArgs, ReadArgs, RedactArgs, TailArgs,
+    AnnotateArgs, AppendArgs, AttachCommand, ConversationCommand, EditArgs, ReadArgs, RedactArgs, TailArgs,
 };
 use crate::commands::chat::inbox::InboxArgs;
 use crate::commands::chat::search::SearchArgs;
@@ -113,6 +113,8 @@ pub(crate) enum Command {
     Conversation(ConversationCommand),
     /// Append a message to a conversation
     Append(AppendArgs),
+    /// Set or take back an author's state on a message, such as a reaction or a rating
+    Annotate(AnnotateArgs),
     /// Read the messages of a conversation
     Read(ReadArgs),
     /// Replace the content of a message on behalf of its author

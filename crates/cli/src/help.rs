@@ -8,7 +8,7 @@ use crate::args::Arguments;
 const GROUPS: [(&str, &str); 5] = [
     (
         "platform engineers",
-        "dev conversation append read edit redact attach tail inbox relay search import export notice consent",
+        "dev conversation append annotate read edit redact attach tail inbox relay search import export notice consent",
     ),
     (
         "data protection officers",

@@ -54,6 +54,7 @@ async fn dispatch(arguments: Arguments) -> Result<(), Failure> {
         Command::Append(command) => Box::pin(commands::chat::append::run(global, command)).await,
         Command::Read(command) => Box::pin(commands::chat::read::run(global, command)).await,
         Command::Edit(command) => Box::pin(commands::chat::revise::edit(global, command)).await,
+        Command::Annotate(command) => Box::pin(commands::chat::append::annotate(global, command)).await,
         Command::Redact(command) => Box::pin(commands::chat::revise::redact(global, command)).await,
         Command::Attach(command) => Box::pin(commands::chat::attach::run(global, command)).await,
         Command::Tail(command) => Box::pin(commands::chat::tail::run(global, command)).await,

@@ -74,7 +74,7 @@ impl Client {
     /// Appends one message. Generates a random request id if it is empty. See also
     /// [`Self::with_batched_appends`].
     pub async fn append(&self, mut message: MessageInput) -> Result<Ack, ClientError> {
-        self.check_notes(std::slice::from_ref(&message)).await?;
+        self.check_version(std::slice::from_ref(&message)).await?;
         ensure_request_id(&mut message.request_id);
         let mut state = CallState::within(self.timeouts().call);
         if let Some(senders) = self.batches() {

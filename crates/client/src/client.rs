@@ -3,7 +3,7 @@
 
 use std::future::Future;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
 use eunoe_proto::chat::chat_service_client::ChatServiceClient;
@@ -32,7 +32,7 @@ struct Inner {
     channels: Channels,
     tenant: String,
     timeouts: Timeouts,
-    stores_notes: AtomicBool,
+    cluster_version: AtomicU32,
 }
 
 pub(crate) type ChatClient = ChatServiceClient<Connection>;
@@ -52,7 +52,7 @@ impl Client {
                 channels,
                 tenant,
                 timeouts,
-                stores_notes: AtomicBool::new(false),
+                cluster_version: AtomicU32::new(0),
             }),
             traceparent: None,
             batches: None,
@@ -135,9 +135,9 @@ impl Client {
         request
     }
 
-    /// Whether the cluster is known to store private notes.
-    pub(crate) fn stores_notes(&self) -> &AtomicBool {
-        &self.inner.stores_notes
+    /// The highest cluster version that is confirmed. The cluster's never decreases.
+    pub(crate) fn known_version(&self) -> &AtomicU32 {
+        &self.inner.cluster_version
     }
 
     /// Returns the audit API.

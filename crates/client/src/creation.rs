@@ -129,8 +129,10 @@ impl Client {
 
     fn created(&self, reply: CreateConversationResponse) -> Result<(Created, bool), ClientError> {
         // Origins and private notes need the same cluster version, so an import needs no further check.
-        self.stores_notes()
-            .fetch_or(reply.origin_stored, Ordering::Relaxed);
+        if reply.origin_stored {
+            self.known_version()
+                .fetch_max(crate::desk::versions::NOTES_VERSION, Ordering::Relaxed);
+        }
         let created = Created {
             conversation: present(reply.conversation)?,
             created: reply.created,

@@ -1,8 +1,8 @@
 //! Constructors for the most common request messages.
 
 use eunoe_proto::chat::{
-    Attachment, ConversationName, CreateConversationRequest, Data, MessageInput, Part, Participant,
-    ParticipantKind, Profile, conversation_name, part,
+    Annotation, Attachment, ConversationName, CreateConversationRequest, Data, MessageInput, Part,
+    Participant, ParticipantKind, Profile, conversation_name, part,
 };
 use eunoe_types::content_type;
 
@@ -81,7 +81,26 @@ pub fn reply(
     message(conversation_id.into(), author, purpose.into(), parts)
 }
 
-/// Creates a reaction to a message. To take it back, redact the reaction's own message.
+/// Creates an annotation of a message, such as a reaction or a rating. An empty value takes it back.
+pub fn annotation(
+    conversation_id: impl Into<String>,
+    author: Participant,
+    purpose: impl Into<String>,
+    message_id: impl Into<String>,
+    (name, value): (impl Into<String>, impl Into<String>),
+) -> MessageInput {
+    MessageInput {
+        parent_message_id: message_id.into(),
+        annotation: Some(Annotation {
+            name: name.into(),
+            value: value.into(),
+            ..Default::default()
+        }),
+        ..message(conversation_id.into(), author, purpose.into(), Vec::new())
+    }
+}
+
+/// Creates a reaction that is a message of its own, and that only a redaction takes back. Prefer an [`annotation`].
 pub fn reaction(
     conversation_id: impl Into<String>,
     author: Participant,

@@ -78,11 +78,11 @@ pub use tail::{Feed, SubscriptionId, Tail, TailEvent, TailStart};
 /// policy.
 pub mod types {
     pub use eunoe_proto::chat::{
-        Ack, Attachment, AttachmentHeader, ContentState, Conversation, ConversationName, ConversationState,
-        CreateConversationRequest, Data, DetailPurpose, EditMessageRequest, EditMessageResponse,
-        ListMessagesResponse, Message, MessageInput, Order, Part, Participant, ParticipantKind, Profile,
-        ReadMarker, RedactMessageRequest, RedactMessageResponse, Redaction, RedactionReason, TypingNotice,
-        conversation_name, edit_message_request, part, redact_message_request,
+        Ack, Annotation, Attachment, AttachmentHeader, ContentState, Conversation, ConversationName,
+        ConversationState, CreateConversationRequest, Data, DetailPurpose, EditMessageRequest,
+        EditMessageResponse, ListMessagesResponse, Message, MessageInput, Order, Part, Participant,
+        ParticipantKind, Profile, ReadMarker, RedactMessageRequest, RedactMessageResponse, Redaction,
+        RedactionReason, TypingNotice, conversation_name, edit_message_request, part, redact_message_request,
     };
     pub use eunoe_proto::policy::{
         ConfirmRestoreRequest, ConfirmRestoreResponse, Controller, Expiry, GetProcessingPolicyRequest,

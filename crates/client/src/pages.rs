@@ -1,7 +1,7 @@
 //! Pagination of messages and conversations, page by page or as a stream of items.
 
 use eunoe_proto::chat::conversation_name::Name;
-use eunoe_proto::chat::list_messages_request::Start;
+use eunoe_proto::chat::list_messages_request::{Start, View};
 use eunoe_proto::chat::{
     Conversation, ConversationName, ListConversationsRequest, ListConversationsResponse, ListMessagesRequest,
     ListMessagesResponse, Message, Order,
@@ -131,12 +131,34 @@ pub struct MessagePages {
 }
 
 impl MessagePages {
+    /// Lists only the messages without a parent, each with its count of replies and its annotations.
+    #[must_use]
+    pub fn roots_only(self) -> Self {
+        self.with_view(View::RootsOnly(true))
+    }
+
+    /// Lists only the replies to a message, each with its annotations.
+    #[must_use]
+    pub fn replies_to(self, message_id: impl Into<String>) -> Self {
+        self.with_view(View::RepliesTo(message_id.into()))
+    }
+
+    fn with_view(mut self, view: View) -> Self {
+        if let Some(request) = &mut self.request {
+            request.view = Some(view);
+        }
+        self
+    }
+
     /// Returns the next page, or `None` after the last one. After an error, the next call requests the same
     /// page again.
     pub async fn next_page(&mut self) -> Result<Option<ListMessagesResponse>, ClientError> {
         let Some(request) = &self.request else {
             return Ok(None);
         };
+        if let Some(View::RepliesTo(_)) = request.view {
+            self.client.require_parents().await?;
+        }
         let rpc = |channel, request| async move { chat(channel).list_messages(request).await };
         let (client, hint_key) = (&self.client, hint_key_of(request));
         let page = client

@@ -31,6 +31,8 @@ const STAYS_LEFT_OUT: &str =
 /// Precedes the error for a conversation whose derived reference belongs to a different one.
 pub(super) const SAME_START: &str = "set --ref if this is another conversation with the same first message: ";
 const QUOTE_LOST: &str = "quotes a turn that was left out, so the quotation is stored as empty text";
+const ROOT_LOST: &str = "has a reply to a turn that was left out, so the reply is stored without a parent";
+const ANNOTATION_LOST: &str = "has an annotation of a turn that was left out, so it is left out too";
 /// Reasons that concern one conversation, so that other lines can still succeed.
 const LINE_REASONS: [&str; 9] = [
     "CONSENT_REQUIRED",
@@ -52,6 +54,8 @@ pub(super) struct Pending {
     pub(super) message: MessageInput,
     /// The index of each part that stands for a quotation, with the number of the quoted turn.
     pub(super) quotes: Vec<(usize, usize)>,
+    /// The number of the turn that it replies to or annotates.
+    pub(super) parent: Option<usize>,
     /// Whether an earlier release left the turn out.
     pub(super) is_addition: bool,
     /// The same turn as an earlier release stored it, which read less of it. It is sent only once the
@@ -59,12 +63,19 @@ pub(super) struct Pending {
     pub(super) plain: Option<MessageInput>,
 }
 
+impl Pending {
+    /// The numbers of the turns whose ids it needs.
+    fn needed(&self) -> impl Iterator<Item = usize> {
+        self.quotes.iter().map(|(_, number)| *number).chain(self.parent)
+    }
+}
+
 /// A turn in a call.
 struct Sent {
     number: usize,
     attachments: usize,
-    /// Whether it quotes a turn that was left out.
-    lacks_a_quote: bool,
+    /// The warning if it quotes or replies to a turn that was left out.
+    loss: Option<&'static str>,
     /// Whether an earlier import of the conversation may have left it out.
     is_addition: bool,
     plain: Option<MessageInput>,
@@ -81,20 +92,26 @@ pub(super) struct CreatedChat {
     stored_max: u64,
     /// Whether a turn had to be replayed in its plain form.
     has_plain_turns: bool,
-    /// The message ids of quoted turns, by number. An id is `None` until its turn is stored.
-    quoted_ids: HashMap<usize, Option<String>>,
+    /// Whether an annotation was left out with its parent.
+    has_lost_annotations: bool,
+    /// The message ids of quoted turns and of parents, by number. An id is `None` until its turn is stored.
+    ids: HashMap<usize, Option<String>>,
     ending: Option<Ending>,
 }
 
 impl CreatedChat {
     /// `head_seq` is the number of messages that the conversation already has.
     pub(super) fn new(place: Place, messages: Vec<Pending>, head_seq: u64, ending: Option<Ending>) -> Self {
-        let quotes = messages.iter().flat_map(|pending| &pending.quotes);
-        let quoted_ids = quotes.map(|(_, number)| (*number, None)).collect();
+        let ids = messages
+            .iter()
+            .flat_map(Pending::needed)
+            .map(|number| (number, None))
+            .collect();
         Self {
             place,
             has_derived_ref: false,
-            quoted_ids,
+            ids,
+            has_lost_annotations: false,
             messages: messages.into(),
             acked: 0,
             stored_max: head_seq,
@@ -112,20 +129,32 @@ impl CreatedChat {
         let count = if is_replay {
             self.messages.len().min(1)
         } else {
-            // A quotation waits for the id of its turn.
+            // A quotation or a child waits for the id of its turn.
             let first = self.messages.front().map_or(0, |pending| pending.number);
-            let is_ready = |pending: &&Pending| pending.quotes.iter().all(|(_, number)| *number < first);
+            let is_ready = |pending: &&Pending| pending.needed().all(|number| number < first);
             self.messages.iter().take_while(is_ready).count()
         };
         let mut sent = Vec::with_capacity(count);
         for mut pending in self.messages.drain(..count) {
-            let mut lacks_a_quote = false;
+            let mut loss = None;
+            match pending
+                .parent
+                .map(|number| self.ids.get(&number).cloned().flatten())
+            {
+                Some(Some(id)) => pending.message.parent_message_id = id,
+                Some(None) if pending.message.annotation.is_some() => {
+                    self.has_lost_annotations = true;
+                    continue;
+                }
+                Some(None) => loss = Some(ROOT_LOST),
+                None => {}
+            }
             for (index, number) in &pending.quotes {
-                match self.quoted_ids.get(number).cloned().flatten() {
+                match self.ids.get(number).cloned().flatten() {
                     Some(id) => {
                         pending.message.parts[*index].content = Some(part::Content::QuotedMessageId(id))
                     }
-                    None => lacks_a_quote = true,
+                    None => loss = Some(QUOTE_LOST),
                 }
             }
             let parts = pending.message.parts.iter();
@@ -133,7 +162,7 @@ impl CreatedChat {
             sent.push(Sent {
                 number: pending.number,
                 attachments: attachments.count(),
-                lacks_a_quote,
+                loss,
                 is_addition,
                 plain: pending.plain.filter(|_| is_replay),
             });
@@ -149,15 +178,15 @@ impl CreatedChat {
             Ok(ack) => {
                 tally.message_acked(ack.replayed, sent.attachments, ack.masked);
                 self.acknowledge(ack.replayed);
-                if sent.lacks_a_quote {
-                    tally.warnings().add(place, "line", QUOTE_LOST);
+                if let Some(loss) = sent.loss {
+                    tally.warnings().add(place, "line", loss);
                 }
-                if let Some(id) = self.quoted_ids.get_mut(&number) {
+                if let Some(id) = self.ids.get_mut(&number) {
                     *id = Some(ack.message_id);
                 }
             }
-            // The quoted turn was stored by an earlier import and has expired since, so its id is unknown.
-            Err(error) if error.reason == "REQUEST_ID_REUSED" && sent.lacks_a_quote => {
+            // That other turn was stored by an earlier import and has expired since, so its id is unknown.
+            Err(error) if error.reason == "REQUEST_ID_REUSED" && sent.loss.is_some() => {
                 tally.message_acked(true, sent.attachments, 0);
                 self.acknowledge(true);
             }
@@ -176,6 +205,7 @@ impl CreatedChat {
                     number,
                     message,
                     quotes: Vec::new(),
+                    parent: None,
                     is_addition: false,
                     plain: None,
                 });
@@ -262,6 +292,9 @@ async fn finish(chats: Vec<CreatedChat>, client: &Client, tally: &Tally) -> Resu
             if chat.has_plain_turns {
                 tally.warnings().add(chat.place, "line", STORED_PLAIN);
             }
+            if chat.has_lost_annotations {
+                tally.warnings().add(chat.place, "line", ANNOTATION_LOST);
+            }
             match chat.ending {
                 Some(ending) => _ = calls.spawn(end(ending, client.clone(), chat.place)),
                 None => tally.line_imported(),
@@ -321,7 +354,11 @@ pub(super) fn worse(first: Result<(), Failure>, second: Result<(), Failure>) -> 
 }
 
 fn size(message: &MessageInput) -> usize {
-    MESSAGE_OVERHEAD_BYTES + message.parts.iter().map(part_bytes).sum::<usize>()
+    let annotation = message
+        .annotation
+        .as_ref()
+        .map_or(0, |it| it.name.len() + it.value.len());
+    MESSAGE_OVERHEAD_BYTES + annotation + message.parts.iter().map(part_bytes).sum::<usize>()
 }
 
 #[cfg(test)]
@@ -338,6 +375,7 @@ mod tests {
             number: 1,
             message,
             quotes: Vec::new(),
+            parent: None,
             is_addition: false,
             plain: None,
         };
@@ -364,7 +402,7 @@ mod tests {
         let mut chat = CreatedChat::new(Place::line(1), turns, 0, None);
         let mut call = Vec::new();
         assert_eq!(chat.fill(&mut call).len(), 1);
-        chat.quoted_ids.insert(1, Some("0a".to_owned()));
+        chat.ids.insert(1, Some("0a".to_owned()));
         assert_eq!(chat.fill(&mut call).len(), 2);
         assert!(call[1].parts == [input::quote("0a")]);
     }

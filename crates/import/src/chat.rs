@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::path::PathBuf;
 
 use eunoe_client::input;
-use eunoe_client::types::{Part, Participant, ParticipantKind, Profile, part};
+use eunoe_client::types::{Annotation, Part, Participant, ParticipantKind, Profile, part};
 use eunoe_types::limits;
 
 use crate::input::Member;
@@ -114,6 +114,10 @@ pub(super) struct Turn {
     pub(super) is_private: bool,
     pub(super) purpose: Option<String>,
     pub(super) pieces: Vec<Piece>,
+    /// The number of the earlier turn that it replies to or annotates.
+    pub(super) parent: Option<usize>,
+    /// Its content instead of `pieces`, if it annotates its parent.
+    pub(super) annotation: Option<Annotation>,
     /// The author and text that a release which read only `from` and `text` would have stored.
     pub(super) plain: Option<(Participant, String)>,
     /// The texts that a release which read less of a vendor's record would have stored, if they differ. It is
@@ -240,7 +244,7 @@ impl Chat {
         let Some(start) = self.created_at.into_iter().chain(first).min().or(self.closed_at) else {
             return;
         };
-        let mut latest = start;
+        let (mut latest, mut active) = (start, start);
         for turn in &mut self.turns {
             let problem = match turn.time {
                 None => {
@@ -254,10 +258,14 @@ impl Chat {
             self.warnings
                 .extend(problem.map(|problem| (self.place, "time", problem.into())));
             latest = latest.max(*turn.time.get_or_insert(latest));
+            // A closed conversation accepts annotations.
+            if turn.annotation.is_none() {
+                active = latest;
+            }
         }
         self.created_at = Some(start);
         if self.is_closed {
-            self.closed_at = Some(self.closed_at.map_or(latest, |time| time.max(latest)));
+            self.closed_at = Some(self.closed_at.map_or(active, |time| time.max(active)));
         }
     }
 
@@ -292,6 +300,8 @@ impl Turn {
             is_private: false,
             purpose: None,
             pieces: Vec::new(),
+            parent: None,
+            annotation: None,
             plain: None,
             former_texts: None,
         }

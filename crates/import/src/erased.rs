@@ -101,9 +101,11 @@ impl Erased {
         !chat.participants.is_empty() && (removed == 0 || !chat.turns.is_empty())
     }
 
-    /// Agents and bots own nothing in a support conversation, so their turns stay under another reference.
+    /// Agents and bots own only their annotations in a support conversation, so their other turns stay under another
+    /// reference.
     fn replace_staff(&self, chat: &mut Chat) {
-        let authors = chat.turns.iter_mut().flat_map(|turn| {
+        let turns = chat.turns.iter_mut().filter(|turn| turn.annotation.is_none());
+        let authors = turns.flat_map(|turn| {
             let plain = turn.plain.as_mut().map(|(author, _)| author);
             plain.into_iter().chain([&mut turn.author])
         });

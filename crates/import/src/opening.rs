@@ -208,6 +208,7 @@ impl Opener {
             purpose: turn.purpose.unwrap_or_else(|| purpose.to_owned()),
             time: turn.time.map(timestamp),
             private: turn.is_private,
+            annotation: turn.annotation,
             ..MessageInput::default()
         };
         let mut quotes = Vec::new();
@@ -249,6 +250,7 @@ impl Opener {
         Ok(Pending {
             number: turn.number,
             quotes,
+            parent: turn.parent,
             is_addition,
             plain: plain.or(former).filter(|plain| *plain != message),
             message,

@@ -6,9 +6,10 @@ use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::failpoint::{self, Failpoint};
 use eunoe_cluster::groups::{SubmitError, Submitted};
 use eunoe_cluster::telemetry::metrics;
+use eunoe_core::Capability;
 use eunoe_core::data::{
-    self, Append, AppendOptions, Appended, AttachmentLink, NewParticipant, Operation, ParticipantKind,
-    ParticipantRef, Predecessor, Profile,
+    self, Append, AppendOptions, Appended, AttachmentLink, NewParticipant, Operation, Parent,
+    ParticipantKind, ParticipantRef, Predecessor, Profile,
 };
 use eunoe_crypto::MessageAad;
 use eunoe_custody::{Conversation, Tenant};
@@ -22,7 +23,7 @@ use super::{ChatService, Position};
 use crate::cipher::encrypt::EncryptedSection;
 use crate::gate::growth::Growth;
 use crate::gate::masking::Masking;
-use crate::gate::ownership::Writer;
+use crate::gate::ownership::{NewMessage, Writer};
 use crate::storage::cache::{CachedConversation, Numbers};
 use crate::storage::content::{PartContent, PartInput};
 use crate::storage::journal::Entry;
@@ -45,6 +46,8 @@ pub struct MessageInput {
     pub time: Option<TimeMs>,
     /// Whether it is a private note.
     pub is_private: bool,
+    /// The message that it replies to or annotates. An annotation has the one part of [`super::Annotation::to_part`].
+    pub parent: Option<Parent>,
     /// How many numbers the node has masked in the parts. 0 from a caller.
     pub masked: u32,
 }
@@ -139,7 +142,7 @@ impl ChatService {
             self.options(message).await?,
         );
         let (writer, about) = (
-            Writer::Named(&message.author, Some(id)),
+            Writer::Named(&message.author, Some(NewMessage { id, purpose, options })),
             PartInput::all_about(&message.parts),
         );
         let ownership = self
@@ -233,10 +236,13 @@ impl ChatService {
         let options = AppendOptions {
             is_private: message.is_private,
             is_backdated: message.time.is_some(),
-            parent: None,
+            parent: message.parent,
         };
         if options != AppendOptions::default() {
-            Box::pin(self.context.records().require_support()).await?;
+            let needed = options
+                .parent
+                .map_or(Capability::Records, |_| Capability::Parents);
+            Box::pin(self.context.records().require(needed)).await?;
         }
         Ok(options)
     }

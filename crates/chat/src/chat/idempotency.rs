@@ -86,6 +86,7 @@ impl ChatService {
         let is_same = cached.purposes.get(usize::from(purpose)) == Some(&message.purpose)
             && first.is_by(&message.author)
             && first.view.is_private == message.is_private
+            && first.view.parent == message.parent
             && (first.view.revision_state != RevisionState::Original || first.has_parts(&message.parts));
         if !is_same {
             return Err(rejection_error(&data::Rejection::RequestIdReused));

@@ -22,6 +22,7 @@ mod sequence;
 pub(crate) mod service;
 pub(crate) mod sight;
 mod tail;
+mod threads;
 pub mod tokens;
 
 pub use crate::call::caller::{Caller, Reader};
@@ -30,6 +31,7 @@ pub use attachment::download::Piece;
 pub use attachment::upload::{Upload, UploadInput};
 
 pub use crate::cipher::decrypt::{MaybeErased, MessageView, PartView, ParticipantView};
+pub use crate::storage::annotation::Annotation;
 pub use crate::storage::content::{PartContent, PartInput};
 pub use crate::storage::naming::{ConversationName, Person};
 pub use conversations::{ConversationView, DeskView};
@@ -47,4 +49,5 @@ pub use tail::feed::{FeedEvent, FeedHandle};
 pub use tail::hub::{Hub, TypingNotice};
 pub use tail::subscription::{TailEvent, TailRequest, TailStart};
 pub(crate) use tail::{presence, screen};
+pub use threads::PageView;
 pub use tokens::Position;

@@ -2,7 +2,8 @@
 //!
 //! Stored rows do not predict that size: for example, a response repeats the author in every message.
 
-use eunoe_core::data::ReadLimit;
+use eunoe_core::data::{Parent, ReadLimit};
+use eunoe_types::Seq;
 
 use super::conversations::ConversationView;
 use crate::cipher::decrypt::{MaybeErased, MessageView, PartView, ParticipantView};
@@ -26,7 +27,12 @@ const ELEMENT_OVERHEAD: usize = 16;
 impl MessageView {
     /// Upper bound on the bytes that the message adds to a response.
     pub fn response_bytes(&self) -> usize {
-        ITEM_OVERHEAD + participant_bytes(&self.author) + self.parts.iter().map(part_bytes).sum::<usize>()
+        let own = participant_bytes(&self.author) + self.parts.iter().map(part_bytes).sum::<usize>();
+        let annotations = self.children.iter().flat_map(|it| &it.annotations);
+        // An annotation has its author and content twice.
+        ITEM_OVERHEAD
+            + own * (1 + usize::from(Parent::is_annotated(self.parent)))
+            + annotations.map(Self::response_bytes).sum::<usize>()
     }
 }
 
@@ -53,16 +59,17 @@ impl ConversationView {
     }
 }
 
-/// Drops the messages at the end that do not fit in a response. Always keeps the first.
-pub(super) fn truncate(messages: &mut Vec<MessageView>) {
+/// Drops the messages at the end that do not fit in a response, and returns the first of those. Always keeps one.
+pub(super) fn truncate(messages: &mut Vec<MessageView>) -> Option<Seq> {
     let mut bytes = 0;
     let first_excess = messages.iter().position(|message| {
         bytes += message.response_bytes();
         bytes > RESPONSE_BYTES_MAX
     });
-    if let Some(count) = first_excess {
-        messages.truncate(count.max(1));
-    }
+    messages
+        .drain(first_excess?.max(1)..)
+        .next()
+        .map(|message| message.seq)
 }
 
 fn participant_bytes(participant: &ParticipantView) -> usize {

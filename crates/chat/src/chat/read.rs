@@ -10,7 +10,7 @@ use eunoe_custody::Tenant;
 use eunoe_types::{ConversationId, Seq, TenantId, TimeMs};
 
 use super::tokens::MessagesPage;
-use super::{ChatService, Position, page_size};
+use super::{ChatService, PageView, Position, page_size};
 use crate::call::caller::{Caller, Reader};
 use crate::cipher::decrypt::MessageView;
 use crate::gate::permitted_read::PermittedRead;
@@ -41,6 +41,8 @@ pub struct PageRequest {
     pub size: usize,
     /// If not empty, the only messages to read, in ascending order. The request is then forward, and has no time.
     pub only: Vec<Seq>,
+    /// `None` for all messages. `only` is empty with a view.
+    pub view: Option<PageView>,
 }
 
 /// A page of messages.
@@ -124,21 +126,67 @@ impl ChatService {
             backward: request.backward,
             limit: page_size::limit(request.size),
         };
-        let found = match request.only.is_empty() {
-            true => self.context.groups.of(&id).ask(query).await?,
-            false => Box::pin(self.selected(query, &request.only)).await?,
+        let served = (&read, visit.as_ref());
+        let listed = match request.view {
+            Some(view) if Box::pin(self.needs_view(view)).await? => {
+                Box::pin(self.list_view(served, query, view)).await?
+            }
+            Some(_) | None => {
+                let found = match request.only.is_empty() {
+                    true => self.context.groups.of(&id).ask(query).await?,
+                    false => Box::pin(self.selected(query, &request.only)).await?,
+                };
+                self.list_all(served, found, &request)?
+            }
         };
-        let wanted = request.only.iter().rfind(|seq| **seq <= found.head);
-        let end = End {
-            head: found.head,
-            last: wanted.copied().unwrap_or(found.head),
-            revision: token.map_or(found.revisions, |token| token.revision),
-            control_index,
-        };
-        let messages = self.serve_page(&read, visit.as_ref(), found.page)?;
-        let mut page = self.page(&id, end, messages, request.backward)?;
+        let revision = token.map_or(listed.revisions, |token| token.revision);
+        let mut page = self.page(&id, listed, (revision, control_index), request.backward)?;
         page.position.seq = self.position_seq(read.viewer(), page.position.seq)?;
         Ok(page)
+    }
+
+    /// Until the cluster stores parents, every message is a root, and a replica may not know the query.
+    async fn needs_view(&self, view: PageView) -> ApiResult<bool> {
+        match view {
+            PageView::Roots => self.context.records().supports(Capability::Parents).await,
+            PageView::RepliesTo(_) => self
+                .context
+                .records()
+                .require(Capability::Parents)
+                .await
+                .map(|()| true),
+        }
+    }
+
+    /// Serves a page without a view.
+    fn list_all(
+        &self,
+        (read, visit): (&PermittedRead, Option<&Arc<Visit>>),
+        PageAndHead {
+            page,
+            head,
+            revisions,
+        }: PageAndHead,
+        &PageRequest {
+            backward, ref only, ..
+        }: &PageRequest,
+    ) -> ApiResult<Listed> {
+        let end = only.iter().rfind(|seq| **seq <= head).copied().unwrap_or(head);
+        let mut messages = self.serve_page(read, visit, page)?;
+        page_size::truncate(&mut messages);
+        let seqs = || messages.iter().map(|message| message.seq);
+        Ok(Listed {
+            // An empty forward page means that the caller has read everything up to the head.
+            newest: seqs().max().unwrap_or(if backward { Seq(0) } else { head }),
+            next: match seqs().next_back() {
+                Some(last) if backward && last > Seq(1) => Some(Seq(last.0 - 1)),
+                Some(last) if !backward && last < end => Some(Seq(last.0 + 1)),
+                Some(_) | None => None,
+            },
+            messages,
+            head,
+            revisions,
+        })
     }
 
     /// Answers a forward query with only the listed messages.
@@ -162,10 +210,7 @@ impl ChatService {
         if queries.is_empty() {
             return Ok(found);
         }
-        let size = |page: &Page| {
-            let sections = page.messages.iter().flat_map(|(_, row)| &row.sections);
-            sections.map(|it| it.envelope.len()).sum()
-        };
+        let size = |page: &Page| page.messages.iter().map(|(_, row)| row.envelope_bytes()).sum();
         for page in group.ask_some(&queries, limit.bytes, size).await? {
             found.page.messages.extend(page.messages);
             found.page.participants.extend(page.participants);
@@ -187,28 +232,20 @@ impl ChatService {
         self.cipher.decrypt_page(&read.conversation().id, &page)
     }
 
+    /// Adds the tokens. The revision and the control index are those from before the first of several pages.
     fn page(
         &self,
         id: &ConversationId,
-        end: End,
-        mut messages: Vec<MessageView>,
+        Listed {
+            messages,
+            next,
+            newest,
+            head,
+            ..
+        }: Listed,
+        (revision, control_index): (u64, u64),
         backward: bool,
     ) -> ApiResult<MessagePage> {
-        let End {
-            head,
-            last: end,
-            revision,
-            control_index,
-        } = end;
-        page_size::truncate(&mut messages);
-        let seqs = || messages.iter().map(|message| message.seq);
-        // An empty forward page means that the caller has read everything up to the head.
-        let newest = seqs().max().unwrap_or(if backward { Seq(0) } else { head });
-        let next = match seqs().next_back() {
-            Some(last) if backward && last > Seq(1) => Some(Seq(last.0 - 1)),
-            Some(last) if !backward && last < end => Some(Seq(last.0 + 1)),
-            Some(_) | None => None,
-        };
         let incarnation = self.context.incarnation(self.context.groups.recovery_of(id))?;
         let next = match next {
             Some(from) => Some(MessagesPage {
@@ -310,14 +347,15 @@ impl ChatService {
     }
 }
 
-/// The state of a conversation when a page, or the first of several pages, was read.
-struct End {
-    /// The last message.
-    head: Seq,
-    /// The last message that a forward read asks for.
-    last: Seq,
-    /// The last message revision.
-    revision: u64,
-    /// The control group's applied index.
-    control_index: u64,
+/// A page without its tokens.
+pub(super) struct Listed {
+    pub(super) messages: Vec<MessageView>,
+    /// Where the next page starts.
+    pub(super) next: Option<Seq>,
+    /// The message after which a tail continues.
+    pub(super) newest: Seq,
+    /// The conversation's last message.
+    pub(super) head: Seq,
+    /// The conversation's last message revision.
+    pub(super) revisions: u64,
 }

@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::telemetry::metrics;
-use eunoe_core::data::{KeySetRow, MessageRow, ParticipantKind, ParticipantRow, RevisionState};
+use eunoe_core::data::{KeySetRow, MessageRow, Parent, ParticipantKind, ParticipantRow, RevisionState};
 use eunoe_crypto::{ContentKey, EditAad, MessageAad, SecretBytes, open};
 use eunoe_types::{ConversationId, Day, Fault, Kid, MessageId, Realm, Seq, TimeMs};
 
 use super::Cipher;
 use crate::gate::permitted::Permitted;
+use crate::storage::annotation::Annotation;
 use crate::storage::content::{self, Naming, PartContent, ROW_CONVERSATION, ROW_PARTICIPANT};
 use crate::storage::encrypted::{EncryptedPage, EncryptedView, SectionKind};
 
@@ -95,6 +96,32 @@ pub struct MessageView {
     pub is_private: bool,
     /// The index of its purpose among the conversation's.
     pub purpose: u8,
+    /// The message that it replies to or annotates.
+    pub parent: Option<Parent>,
+    /// What it has under it. Only a page of roots or replies has this.
+    pub children: Option<Box<ChildrenView>>,
+}
+
+impl MessageView {
+    /// Returns its name and value if it is an annotation, and readable.
+    pub fn annotation(&self) -> Option<Annotation> {
+        let part = self.parts.first().filter(|_| Parent::is_annotated(self.parent))?;
+        match &part.content {
+            MaybeErased::Ok(content) => Annotation::of(content),
+            MaybeErased::Erased => None,
+        }
+    }
+}
+
+/// The replies and annotations of a message.
+#[derive(Clone, Default)]
+pub struct ChildrenView {
+    /// The number of replies.
+    pub replies: u32,
+    /// The current annotations, oldest first.
+    pub annotations: Vec<MessageView>,
+    /// Whether older annotations were not read.
+    pub has_more_annotations: bool,
 }
 
 /// Decrypts the sections of one key set. A page looks it up once per key set.
@@ -146,6 +173,8 @@ impl Cipher {
                 withheld,
                 is_private: page.notes.contains(seq),
                 purpose: row.purpose,
+                parent: row.parent,
+                children: None,
             })
         };
         metrics::count(&metrics::DECRYPTED, page.messages.len() as u64, &[]);

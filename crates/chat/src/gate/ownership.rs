@@ -4,7 +4,10 @@
 use std::sync::Arc;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::data::{self, ConversationState, HeadOf, MessageSeq, ParticipantKind, Profile};
+use eunoe_core::data::{
+    self, AppendOptions, ConversationState, HeadOf, MessageSeq, Parent, ParentRefusal, ParticipantKind,
+    Profile,
+};
 use eunoe_custody::Tenant;
 use eunoe_types::{KeyRefs, Kid, MessageId, limits};
 
@@ -18,12 +21,33 @@ use crate::storage::rejection::rejection_error;
 /// The author of new content.
 #[derive(Clone, Copy)]
 pub(crate) enum Writer<'a> {
-    /// A person who may have no key yet, and the id of the message, unless the content is an upload.
-    Named(&'a Person, Option<MessageId>),
+    /// A person who may have no key yet, and the message, unless the content is an upload.
+    Named(&'a Person, Option<NewMessage>),
     /// The author of a stored message, and whether they are a visitor.
     Stored(Kid, bool),
     /// Like `Stored`, for a rectification by the controller, which a restriction does not prevent.
     Rectified(Kid, bool),
+}
+
+impl Writer<'_> {
+    /// An annotation is its author's own view, so their erasure ends it even if they are staff.
+    fn annotates(self) -> bool {
+        matches!(self, Self::Named(_, Some(message)) if message.is_annotation())
+    }
+}
+
+/// What the data group checks of a message, apart from its content.
+#[derive(Clone, Copy)]
+pub(crate) struct NewMessage {
+    pub(crate) id: MessageId,
+    pub(crate) purpose: u8,
+    pub(crate) options: AppendOptions,
+}
+
+impl NewMessage {
+    fn is_annotation(self) -> bool {
+        Parent::is_annotated(self.options.parent)
+    }
 }
 
 /// The owners of every part of a write.
@@ -35,7 +59,7 @@ pub(crate) struct Ownership<'a> {
     first: Option<Kid>,
     /// Whether older content of the conversation may lack `first`.
     is_first_late: bool,
-    /// The author in a SUPPORT conversation, if that is a visitor other than the principal.
+    /// The author in a SUPPORT conversation, if that is a visitor or an annotator other than the principal.
     second: Option<Kid>,
     /// The person served, if the principal is staff and the tenant has rules. Their purpose key is used
     /// instead of the principal's.
@@ -121,7 +145,7 @@ impl PolicyGate {
             purpose,
             first,
             is_first_late: cached.is_own_principal(),
-            second: owning_author.filter(|kid| Some(*kid) != first),
+            second: author.filter(|kid| (author_owns || writer.annotates()) && Some(*kid) != first),
             author,
         })
     }
@@ -183,6 +207,8 @@ impl PolicyGate {
         }
         if author_owns && (author.is_none() || author != served) {
             permit(author, Involvement::Owner)?;
+        } else if writer.annotates() {
+            permit(author, Involvement::Mentioned)?;
         }
         let mut all_have_keys = author.is_some();
         for subject in about {
@@ -198,24 +224,36 @@ impl PolicyGate {
     async fn check_before_new_keys(
         &self,
         cached: &CachedConversation,
-        message: Option<MessageId>,
+        message: Option<NewMessage>,
         joins: bool,
     ) -> ApiResult<()> {
         let query = (
             HeadOf(cached.id),
-            message.map(|message| MessageSeq(cached.id, message)),
+            message.map(|message| MessageSeq(cached.id, message.id)),
+            message.and_then(|NewMessage { purpose, options, .. }| {
+                let (parent, is_private) = (options.parent?, options.is_private);
+                Some(ParentRefusal {
+                    id: cached.id,
+                    parent,
+                    purpose,
+                    is_private,
+                })
+            }),
         );
-        let (head, stored) = self.context.groups.of(&cached.id).ask(query).await?;
+        let (head, stored, refusal) = self.context.groups.of(&cached.id).ask(query).await?;
         match head {
             // The caller handles this error by returning the ack of the stored message.
             _ if stored.flatten().is_some() => Err(ApiError::erased()),
-            Some(head) if head.state != ConversationState::Open => {
+            Some(head)
+                if head.state != ConversationState::Open
+                    && !message.is_some_and(NewMessage::is_annotation) =>
+            {
                 Err(rejection_error(&data::Rejection::ConversationClosed))
             }
             Some(head) if joins && head.participants as usize >= limits::PARTICIPANTS_MAX => {
                 Err(rejection_error(&data::Rejection::TooManyParticipants))
             }
-            Some(_) | None => Ok(()),
+            Some(_) | None => refusal.flatten().map_or(Ok(()), |it| Err(rejection_error(&it))),
         }
     }
 

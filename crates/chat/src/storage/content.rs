@@ -4,6 +4,7 @@
 //! These bytes exist only in memory and inside envelopes, but they are still a versioned on-disk format.
 
 use eunoe_crypto::{ContentKey, Context, Entropy, KeyRefs, SealError, SecretBytes, seal};
+use eunoe_types::content_type::ANNOTATION;
 use eunoe_types::{AttachmentId, DecodeError, Decoder, Encoder, limits};
 use zeroize::Zeroizing;
 
@@ -75,6 +76,7 @@ impl PartContent {
         match self {
             Self::Text(_) => Some(Value::Text),
             Self::Data { content_type, .. } if content_type == AGENT_ITEM => Some(Value::AgentItem),
+            Self::Data { content_type, .. } if content_type == ANNOTATION => Some(Value::Annotation),
             Self::Data { .. } => Some(Value::Data),
             Self::Attachment { .. } => Some(Value::AttachmentName),
             Self::Quote(_) => None,

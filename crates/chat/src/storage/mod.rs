@@ -1,5 +1,6 @@
 //! Finds conversations and reads their rows, without decrypting them or checking a policy.
 
+pub mod annotation;
 pub mod attachment;
 pub mod cache;
 pub mod content;

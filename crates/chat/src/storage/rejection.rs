@@ -5,21 +5,11 @@ use eunoe_cluster::groups::SubmitError;
 use eunoe_core::data;
 use eunoe_types::{ErrorCode, Outcome, Retry};
 
-/// The reason for refusing a public child of a private note.
-pub(crate) const PARENT_IS_NOTE: &str = "PARENT_IS_PRIVATE";
-
 /// Converts a rejection into an API error.
 pub(crate) fn rejection_error(rejection: &data::Rejection) -> ApiError {
     match rejection {
         data::Rejection::NoSuchConversation => ApiError::not_found("conversation_id", "no such conversation"),
-        data::Rejection::ConversationDiffers => ApiError {
-            field: Some("external_ref".into()),
-            ..ApiError::new(
-                ErrorCode::AlreadyExists,
-                "CONVERSATION_DIFFERS",
-                "the conversation exists with another principal or profile",
-            )
-        },
+        data::Rejection::ConversationDiffers => conversation_differs(),
         data::Rejection::ConversationClosed => ApiError::precondition(
             "CONVERSATION_CLOSED",
             "the conversation is closed and accepts no more messages",
@@ -60,17 +50,9 @@ pub(crate) fn rejection_error(rejection: &data::Rejection) -> ApiError {
             )
         },
         data::Rejection::NoSuchParent => no_such_parent(),
-        data::Rejection::ParentIsNote => wrong_parent(
-            PARENT_IS_NOTE,
-            "the parent is a private note, so this must be private too",
-        ),
-        data::Rejection::ParentHasParent => wrong_parent(
-            "PARENT_NESTED",
-            "a thread has one level: a reply needs a message without a parent, and an annotation cannot be a parent",
-        ),
-        data::Rejection::ParentPurposeDiffers => {
-            ApiError::invalid("purpose", "must be that of the annotated message")
-        }
+        data::Rejection::ParentIsNote => parent_is_note(),
+        data::Rejection::ParentHasParent => parent_nested(),
+        data::Rejection::ParentPurposeDiffers => ApiError::invalid("purpose", "must be that of the parent"),
         data::Rejection::HeadDiffers => head_differs(),
         data::Rejection::OutOfOrder => predecessor_refused(),
         data::Rejection::UnknownNumber => ApiError {
@@ -103,10 +85,24 @@ pub(crate) fn no_such_parent() -> ApiError {
     ApiError::not_found("parent_message_id", "no such message in this conversation")
 }
 
-fn wrong_parent(reason: &'static str, message: &'static str) -> ApiError {
+/// The error for a public child of a private note.
+pub(crate) fn parent_is_note() -> ApiError {
     ApiError {
         field: Some("parent_message_id".into()),
-        ..ApiError::precondition(reason, message)
+        ..ApiError::precondition(
+            "PARENT_IS_PRIVATE",
+            "the parent is a private note, so this must be private too",
+        )
+    }
+}
+
+fn parent_nested() -> ApiError {
+    ApiError {
+        field: Some("parent_message_id".into()),
+        ..ApiError::precondition(
+            "PARENT_NESTED",
+            "a reply needs a message without a parent, and an annotation cannot be a parent",
+        )
     }
 }
 
@@ -119,6 +115,17 @@ pub(crate) fn predecessor_refused() -> ApiError {
             ErrorCode::Aborted,
             "PREDECESSOR_REFUSED",
             "an earlier message of this conversation was not stored",
+        )
+    }
+}
+
+fn conversation_differs() -> ApiError {
+    ApiError {
+        field: Some("external_ref".into()),
+        ..ApiError::new(
+            ErrorCode::AlreadyExists,
+            "CONVERSATION_DIFFERS",
+            "the conversation exists with another principal or profile",
         )
     }
 }

@@ -4,7 +4,7 @@
 //! method sets the request's tenant.
 
 pub(crate) mod inbox_watch;
-mod notes;
+pub(crate) mod versions;
 
 use eunoe_proto::desk as proto;
 use eunoe_proto::desk::desk_service_client::DeskServiceClient;

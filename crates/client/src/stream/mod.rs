@@ -86,7 +86,7 @@ impl StreamAppender {
     /// Waits for capacity in the window, then queues the message. Generates a random request id if it is
     /// empty.
     pub async fn send(&mut self, mut message: MessageInput) -> Result<PendingAck, ClientError> {
-        self.client.check_notes(std::slice::from_ref(&message)).await?;
+        self.client.check_version(std::slice::from_ref(&message)).await?;
         ensure_request_id(&mut message.request_id);
         let size = u32::try_from(message.encoded_len().clamp(1, self.bytes_max)).unwrap_or(u32::MAX);
         let closed = "the window is never closed while the appender exists";

@@ -11,6 +11,7 @@ mod html;
 mod intercom;
 mod lines;
 mod native;
+mod parents;
 mod parts;
 mod roles;
 #[cfg(test)]

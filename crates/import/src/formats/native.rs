@@ -10,7 +10,7 @@ use eunoe_types::limits;
 use serde_json::Value;
 
 use super::parts::{self, Object};
-use super::{desk, fields};
+use super::{desk, fields, parents};
 use crate::chat::{Chat, DEFAULT_AGENT, DEFAULT_BOT, Piece, Turn, default_visitor, is_visitor};
 use crate::keys;
 use crate::place::{Malformed, Place, malformed};
@@ -54,10 +54,11 @@ pub(super) fn parse(place: Place, text: &str, settings: &Settings) -> Result<Cha
         Some(_) => return Err(malformed("turns", "is not a list")),
         None => return Err(fields::missing("turns")),
     }
-    let turns = line.list("turns", usize::MAX, |value| {
+    let mut turns = line.list("turns", usize::MAX, |value| {
         turn(value, &defaults, &mut chat, settings)
     })?;
     check_quotes(&turns)?;
+    parents::check(&mut turns)?;
     chat.turns = turns;
     keys::refuse_private_note(&line.0)?;
     chat.unknown_keys.count("", &line.0);
@@ -187,7 +188,15 @@ fn turn(value: Value, defaults: &Defaults, chat: &mut Chat, settings: &Settings)
     pieces.extend(object.list("attachments", limits::PARTS_MAX, |value| {
         parts::attachment(value, Vec::new(), chat, settings)
     })?);
+    parents::read(&mut object, &mut turn, chat)?;
     match text {
+        None if pieces.is_empty() && turn.annotation.is_some() => {}
+        Some(_) | None if turn.annotation.is_some() => {
+            return Err(malformed(
+                "annotation",
+                "is set together with text, parts or attachments",
+            ));
+        }
         None if pieces.is_empty() => return Err(fields::missing("text")),
         Some(text) if !text.is_empty() || pieces.is_empty() => turn.add_text(text),
         Some(_) | None => {}

@@ -27,7 +27,9 @@ use crate::search_index::texts::texts;
 /// Characters of a preview.
 const PREVIEW_CHARS: usize = 200;
 /// The batches of the newest messages in which the preview and unread messages are sought.
-const BATCHES: [usize; 3] = [4, 16, 80];
+const BATCHES: [usize; 6] = [4, 16, 80, 300, 300, 300];
+/// The number of messages other than annotations among which they are sought.
+const SOUGHT_MAX: usize = 100;
 
 /// A conversation with its latest activity.
 pub struct InboxEntry {
@@ -250,6 +252,7 @@ impl DeskService {
         };
         let marker = sight.shown(Seq(marker.map_or(0, |it| it.value.seq)));
         let (mut next, mut is_counting) = (entry.conversation.head, true);
+        let mut left = SOUGHT_MAX;
         for rows in BATCHES {
             let query = OlderMessages {
                 id: *id,
@@ -257,14 +260,16 @@ impl DeskService {
                 newest: next,
                 limit: page_size::limit(rows),
             };
-            let (page, _) = self.context.groups.of(id).ask(query).await?;
+            let (mut page, _) = self.context.groups.of(id).ask(query).await?;
+            next = page.messages.last().map_or(Seq(0), |(seq, _)| Seq(seq.0 - 1));
+            page.retain(left, |row| !row.is_annotation());
+            left -= page.messages.len();
             let page = self.gate.permit_page(read, page)?;
             if entry.preview.is_none() && !page.messages.is_empty() {
                 self.ledger.note_page(visit, read.conversation(), &page)?;
             }
             let authors: Vec<u32> = page.messages.iter().map(|(_, row)| row.participant).collect();
             for (message, author) in self.cipher.decrypt_page(id, &page)?.into_iter().zip(authors) {
-                next = Seq(message.seq.0 - 1);
                 if !is_substantial(&message) {
                     continue;
                 }
@@ -286,7 +291,7 @@ impl DeskService {
                     is_private: message.is_private,
                 });
             }
-            if next == Seq(0) || !is_counting {
+            if next == Seq(0) || left == 0 || !is_counting {
                 break;
             }
         }

@@ -1,10 +1,10 @@
 //! Conversions from the node's results to protocol messages.
 
 use eunoe_chat::chat::{
-    Ack, ConversationView, EditAck, MaybeErased, MessageView, PartContent, PartView, ParticipantView, Piece,
-    RedactionAck,
+    Ack, Annotation, ConversationView, EditAck, MaybeErased, MessageView, PartContent, PartView,
+    ParticipantView, Piece, RedactionAck,
 };
-use eunoe_core::data::{ConversationState, ParticipantKind, Profile, RedactionReason, RevisionState};
+use eunoe_core::data::{ConversationState, Parent, ParticipantKind, Profile, RedactionReason, RevisionState};
 
 pub(super) use eunoe_chat::wire::timestamp;
 use eunoe_proto::chat as proto;
@@ -83,7 +83,14 @@ pub(super) fn message(view: MessageView) -> proto::Message {
         0 => proto::ContentState::Ok,
         _ => proto::ContentState::PartlyErased,
     };
+    let own = Parent::is_annotated(view.parent).then(|| annotation(&view));
+    let children = view.children.map(|it| *it).unwrap_or_default();
     proto::Message {
+        parent_message_id: view.parent.map(|it| it.id.to_string()).unwrap_or_default(),
+        annotation: own,
+        replies: children.replies,
+        annotations: children.annotations.iter().map(annotation).collect(),
+        more_annotations: children.has_more_annotations,
         id: view.id.to_string(),
         seq: view.seq.0,
         time: Some(timestamp(view.time)),
@@ -101,6 +108,17 @@ pub(super) fn message(view: MessageView) -> proto::Message {
             RevisionState::Redacted { reason, time, .. } => Some(redaction(reason, time)),
             RevisionState::Original | RevisionState::Edited { .. } => None,
         },
+    }
+}
+
+fn annotation(view: &MessageView) -> proto::Annotation {
+    let Annotation { name, value } = view.annotation().unwrap_or_default();
+    proto::Annotation {
+        name,
+        value,
+        author: Some(participant(view.author.clone())),
+        seq: view.seq.0,
+        private: view.is_private,
     }
 }
 

@@ -1,14 +1,14 @@
 //! Request validation. Every API limit is checked here, and every error names the field.
 
 use eunoe_chat::chat::{
-    ConversationName, EditInput, MessageInput, MessageName, MessageRef, NewConversation, PageRequest,
-    PageStart, PartContent, PartInput, Person, UploadInput,
+    Annotation, ConversationName, EditInput, MessageInput, MessageName, MessageRef, NewConversation,
+    PageRequest, PageStart, PageView, PartContent, PartInput, Person, UploadInput,
 };
 pub(super) use eunoe_chat::wire::optional_time;
 pub(super) use eunoe_chat::wire::{bounded, id16, page_size, time};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control;
-use eunoe_core::data::{ParticipantKind, Profile, RedactionReason};
+use eunoe_core::data::{ChildKind, Parent, ParticipantKind, Profile, RedactionReason};
 use eunoe_proto::chat as proto;
 use eunoe_proto::chat::{
     conversation_name, edit_message_request, get_message_request, list_messages_request, part,
@@ -110,16 +110,40 @@ pub(super) fn page_token(token: &str) -> Option<&str> {
 pub(super) fn message(input: proto::MessageInput) -> ApiResult<MessageInput> {
     let conversation = conversation_id("conversation_id", &input.conversation_id)?;
     bounded("request_id", &input.request_id, 0, limits::REFERENCE_BYTES_MAX)?;
+    let parent = parent(&input)?;
     Ok(MessageInput {
         conversation,
+        parent,
         request_id: Some(input.request_id).filter(|id| !id.is_empty()),
         author: person("author", input.author)?,
-        parts: parts(input.parts)?,
+        parts: match input.annotation {
+            Some(given) => vec![annotation(given)?.to_part()],
+            None => parts(input.parts)?,
+        },
         purpose: purpose("purpose", input.purpose)?,
         time: optional_time("time", input.time)?,
         is_private: input.private,
         masked: 0,
     })
+}
+
+fn parent(input: &proto::MessageInput) -> ApiResult<Option<Parent>> {
+    let kind = match &input.annotation {
+        None if input.parent_message_id.is_empty() => return Ok(None),
+        None => ChildKind::Reply,
+        Some(_) if !input.parts.is_empty() => {
+            return Err(ApiError::invalid("parts", "must be empty with an annotation"));
+        }
+        Some(_) => ChildKind::Annotation,
+    };
+    let id = message_id("parent_message_id", &input.parent_message_id)?;
+    Ok(Some(Parent { id, kind }))
+}
+
+fn annotation(proto::Annotation { name, value, .. }: proto::Annotation) -> ApiResult<Annotation> {
+    bounded("annotation.name", &name, 1, limits::ANNOTATION_NAME_BYTES_MAX)?;
+    bounded("annotation.value", &value, 0, limits::ANNOTATION_VALUE_BYTES_MAX)?;
+    Ok(Annotation { name, value })
 }
 
 /// The new content of a message.
@@ -425,7 +449,18 @@ pub(super) fn page_request(request: &proto::ListMessagesRequest) -> ApiResult<Pa
             "must be at most 1,000 ascending numbers from 1 on, in the forward order and without from_time";
         return Err(ApiError::invalid("seqs", rule));
     }
+    let view = match &request.view {
+        None | Some(list_messages_request::View::RootsOnly(false)) => None,
+        Some(_) if !request.seqs.is_empty() => {
+            return Err(ApiError::invalid("seqs", "must be empty with a view"));
+        }
+        Some(list_messages_request::View::RootsOnly(true)) => Some(PageView::Roots),
+        Some(list_messages_request::View::RepliesTo(id)) => {
+            Some(PageView::RepliesTo(message_id("replies_to", id)?))
+        }
+    };
     Ok(PageRequest {
+        view,
         only: request.seqs.iter().copied().map(Seq).collect(),
         backward,
         start,

@@ -175,6 +175,10 @@ events! {
     Labelled "a conversation listed under its label";
     /// A reopened conversation accepted a message.
     Reopened "a message in a reopened conversation";
+    /// A page of roots had the count of replies and the annotation that its reader may see.
+    ThreadRead "a root read with its replies and annotation";
+    /// An annotation was taken back in a closed conversation.
+    TakenBack "an annotation taken back after closing";
     /// An erased conversation was missing from an inbox or a search.
     ErasedFromDesk "an erased conversation left out of an inbox or a search";
     /// A served read has no entry in the access ledger.

@@ -392,6 +392,12 @@ pub(super) fn message(conversation: &Conversation, message: &Message, files: &[N
         redaction,
         private,
         purpose_index,
+        parent_message_id,
+        annotation,
+        // An export has the replies and annotations themselves.
+        replies: _,
+        annotations: _,
+        more_annotations: _,
     } = message;
     let Redaction {
         reason,
@@ -408,6 +414,8 @@ pub(super) fn message(conversation: &Conversation, message: &Message, files: &[N
         "state": name_state(*state),
         "purpose": conversation.purposes.get(*purpose_index as usize),
         "private": private.then_some(true),
+        "parent_message_id": Some(parent_message_id).filter(|id| !id.is_empty()),
+        "annotation": annotation.as_ref().map(|it| json!({"name": it.name, "value": it.value})),
         "edits": edits,
         "edit_time": format_time(*edit_time),
         "reason": name_value(reason, RedactionReason::as_str_name, "REDACTION_REASON_"),

@@ -281,6 +281,12 @@ pub(super) fn message(l: Language, message: &Message, subject: &str, files: &[Na
         state,
         edits,
         private,
+        parent_message_id,
+        annotation,
+        // An export has the replies and annotations themselves.
+        replies: _,
+        annotations: _,
+        more_annotations: _,
         // Only in data.jsonl.
         seq: _,
         edit_time: _,
@@ -301,7 +307,12 @@ pub(super) fn message(l: Language, message: &Message, subject: &str, files: &[Na
                 @if *private { " " (l.text("private_note")) }
                 @if *edits > 0 { " " (l.text("edited")) }
             }
-            @if has_content {
+            @if !parent_message_id.is_empty() {
+                p class="note" { (l.with(if annotation.is_some() { "annotates" } else { "replies_to" }, &[link_to(l, parent_message_id)])) }
+            }
+            @if let Some(it) = annotation.as_ref().filter(|it| !it.name.is_empty()) {
+                p { (inline(&it.name)) ": " @if it.value.is_empty() { (l.text("taken_back")) } @else { (inline(&it.value)) } }
+            } @else if has_content {
                 @for each in parts { (part(l, each, files)) }
             } @else {
                 (absent(l, *state))
@@ -309,6 +320,10 @@ pub(super) fn message(l: Language, message: &Message, subject: &str, files: &[Na
         }
         "\n"
     }
+}
+
+fn link_to(l: Language, id: &str) -> Markup {
+    html! { a href={ "#" (anchor(id)) } { (l.text("earlier_message")) } }
 }
 
 fn anchor(id: &str) -> String {
@@ -333,7 +348,7 @@ fn part(l: Language, part: &Part, files: &[Named]) -> Markup {
             (block(std::str::from_utf8(value).unwrap_or_default()))
         },
         Some(Content::QuotedMessageId(id)) => html! {
-            p class="note" { (l.with("quotes", &[html! { a href={ "#" (anchor(id)) } { (l.text("earlier_message")) } }])) }
+            p class="note" { (l.with("quotes", &[link_to(l, id)])) }
         },
         Some(Content::Attachment(each)) => {
             let Attachment {

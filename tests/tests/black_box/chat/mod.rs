@@ -12,3 +12,4 @@ mod lists;
 mod own_writes;
 mod revisions;
 mod tail_and_typing;
+mod threads;

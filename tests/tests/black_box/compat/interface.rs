@@ -86,6 +86,59 @@ pub(super) async fn assert_cli_works_with_new_nodes(release: Release) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make compat"]
+async fn the_released_cli_reads_threads_and_reacts_in_them() {
+    let cluster = Cluster::start().await;
+    until_upgraded(&cluster).await;
+    let [old, new] = Cli::both(BASELINE, &cluster);
+    new.run("conversation create --ref t --visitor anna").await;
+    let root = new.run("append --ref t --from visitor --text question").await;
+    let root = root[0]["message_id"].as_str().unwrap();
+    new.run(&format!(
+        "append --ref t --from visitor --text more --parent {root}"
+    ))
+    .await;
+    new.run("annotate --ref t --seq 1 --from visitor --name vote --value up")
+        .await;
+    old.run(&format!(
+        "append --ref t --from visitor --reply-to {root} --react +1"
+    ))
+    .await;
+    for line in ["read --ref t", "tail --ref t --from-seq 1 --limit 4"] {
+        let mut read = old.run(line).await;
+        read.retain(|it| it.get("seq").is_some());
+        assert_eq!(Vec::from_iter(read.iter().map(|it| &it["seq"])), [1, 2, 3, 4]);
+        assert_eq!([&read[1]["text"], &read[3]["reaction"]], ["more", "+1"]);
+        assert_eq!(
+            read[2]["parts"][0]["data"]["text"],
+            r#"{"name":"vote","value":"up"}"#
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make compat"]
+async fn no_reply_is_sent_to_the_released_nodes() {
+    if BASELINE.is_this_build() {
+        return;
+    }
+    let cluster = Cluster::start_with(Setup {
+        nodes: 1,
+        eunoed: BASELINE.program("eunoed"),
+        ..Setup::default()
+    })
+    .await;
+    let [_, new] = Cli::both(BASELINE, &cluster);
+    new.run("conversation create --ref t --visitor anna").await;
+    let root = new.run("append --ref t --from visitor --text question").await;
+    for line in ["append --from visitor --text more --parent", "read --thread"] {
+        let line = format!("{line} {} --ref t", root[0]["message_id"].as_str().unwrap());
+        new.assert_refused(&line, "UPGRADE_UNDER_WAY").await;
+    }
+    assert_eq!(new.run("read --ref t --roots").await.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make compat"]
 async fn every_released_metric_exists() {
     let mut names = Vec::new();
     for eunoed in [BASELINE.program("eunoed"), programs::eunoed()] {

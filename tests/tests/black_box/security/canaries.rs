@@ -143,14 +143,17 @@ async fn write_in_every_way(
     visitor: &Participant,
 ) {
     let other = canaries.visitor();
-    client
+    let root = client
         .append(canaries.message(conversation, visitor))
         .await
-        .unwrap();
-    client
-        .append(canaries.message(conversation, &other))
-        .await
-        .unwrap();
+        .unwrap()
+        .message_id;
+    let mut reply = canaries.message(conversation, &other);
+    reply.parent_message_id.clone_from(&root);
+    client.append(reply).await.unwrap();
+    let content = (canaries.canary("name"), canaries.canary("value"));
+    let annotation = input::annotation(conversation, other.clone(), PURPOSE, root, content);
+    client.append(annotation).await.unwrap();
     let batch = (0..5).map(|_| canaries.message(conversation, visitor)).collect();
     for result in client.append_many(batch).await {
         result.unwrap();

@@ -21,6 +21,7 @@ use crate::call::caller::{Caller, Reader};
 use crate::storage::cache::conversation_not_found;
 use crate::storage::content::PartContent;
 use crate::storage::naming::{ConversationName, Person};
+use crate::storage::rejection::{no_such_parent, parent_is_note};
 use allowance::{Allowance, Kind};
 
 /// Maximum erasures that are compared with the time of a token.
@@ -335,9 +336,13 @@ impl ChatService {
         ])?;
         message.request_id = message.request_id.map(|given| writer.scoped(&given));
         let bytes = message.parts.iter().map(|part| part.content.size() as u64).sum();
-        let ack = writer
-            .charged(Kind::Bytes, bytes, self.append(&writer.tenant, message))
-            .await?;
+        let appended = writer.charged(Kind::Bytes, bytes, self.append(&writer.tenant, message));
+        let ack = appended.await.map_err(|error| {
+            match viewer.is_visitor && error.reason == parent_is_note().reason {
+                true => no_such_parent(),
+                false => error,
+            }
+        })?;
         match viewer.is_visitor {
             true => self
                 .without_notes(ack, viewer)

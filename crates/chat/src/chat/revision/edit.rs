@@ -361,6 +361,14 @@ impl ChatService {
         if let RevisionState::Redacted { .. } = edit_target.row.revision_state {
             return Err(rejection_error(&data::Rejection::MessageRedacted));
         }
+        if edit_target.row.is_annotation() {
+            let message =
+                "an annotation is not edited: write a new one, and redact this one to remove its value";
+            return Err(ApiError {
+                field: Some("message".into()),
+                ..ApiError::precondition("MESSAGE_IS_ANNOTATION", message)
+            });
+        }
         if !self.is_fully_readable(edit_target)? {
             return Err(ApiError::erased());
         }

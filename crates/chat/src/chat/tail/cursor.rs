@@ -288,6 +288,5 @@ fn page_bytes(page: &Page) -> usize {
 }
 
 pub(super) fn row_bytes(row: &MessageRow) -> usize {
-    let sections = row.sections.iter().map(|section| section.envelope.len());
-    FRAME_BYTES + sections.sum::<usize>()
+    FRAME_BYTES + row.envelope_bytes()
 }

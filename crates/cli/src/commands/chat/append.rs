@@ -1,29 +1,43 @@
-//! `eunoe append`
+//! `eunoe append` and `eunoe annotate`
 
 use eunoe_cli_common::context::tenant_client;
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::options::{ConversationSelector, Global};
 use eunoe_cli_common::{output, reference};
-use eunoe_client::types::{ContentState, Conversation, Participant, ParticipantKind};
+use eunoe_client::types::{Ack, ContentState, Conversation, Participant, ParticipantKind};
 use eunoe_client::{Client, input};
 use serde_json::json;
 
-use super::args::{AppendArgs, AuthorRole};
+use super::args::{AnnotateArgs, AppendArgs, AuthorRole};
+use super::revise::find;
 use super::show::content_state;
 use super::{kind_of, name_of};
 
-/// Appends the message and prints its sequence number and id.
-pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Failure> {
-    reference::warn(
-        global.output,
-        arguments.author.iter().map(|author| ("--author", author)),
-    );
-    let kind = kind_of(arguments.from.unwrap_or(AuthorRole::Agent));
-    if arguments.private && kind == ParticipantKind::Visitor {
+/// Returns the author's role, and warns of a doubtful reference.
+fn author_kind(
+    global: &Global,
+    from: Option<AuthorRole>,
+    author: Option<&String>,
+    is_private: bool,
+) -> Result<ParticipantKind, Failure> {
+    reference::warn(global.output, author.map(|author| ("--author", author)));
+    let kind = kind_of(from.unwrap_or(AuthorRole::Agent));
+    if is_private && kind == ParticipantKind::Visitor {
         return Err(Failure::usage(
             "--private: only an agent or a bot can write a private note",
         ));
     }
+    Ok(kind)
+}
+
+/// Appends the message and prints its sequence number and id.
+pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Failure> {
+    let kind = author_kind(
+        global,
+        arguments.from,
+        arguments.author.as_ref(),
+        arguments.private,
+    )?;
     let client = tenant_client(global).await?;
     if arguments.time.is_some() {
         client.require_notes().await?;
@@ -42,6 +56,7 @@ pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Fa
     };
     (message.private, message.time) = (arguments.private, arguments.time);
     message.request_id = arguments.request_id;
+    message.parent_message_id = arguments.parent.unwrap_or_default();
     let ack = client.append(message).await?;
     // The message is stored, so a failed lookup must not fail the command.
     if let Some(id) = quoted
@@ -57,6 +72,39 @@ pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Fa
         );
         output::warn(global.output, &warning);
     }
+    print(global, &ack)
+}
+
+/// Stores the annotation and prints its sequence number and id.
+pub(crate) async fn annotate(global: &Global, arguments: AnnotateArgs) -> Result<(), Failure> {
+    let kind = author_kind(
+        global,
+        arguments.from,
+        arguments.author.as_ref(),
+        arguments.private,
+    )?;
+    let client = tenant_client(global).await?;
+    let (conversation_id, author) = resolve(&client, global, arguments.which, kind, arguments.author).await?;
+    let parent = match arguments.message.message_id {
+        Some(id) => id,
+        None => {
+            find(
+                &client,
+                global,
+                &input::by_id(&conversation_id),
+                &arguments.message,
+            )
+            .await?
+            .id
+        }
+    };
+    let content = (arguments.name, arguments.value.unwrap_or_default());
+    let mut message = input::annotation(conversation_id, author, &global.purpose, parent, content);
+    (message.private, message.request_id) = (arguments.private, arguments.request_id);
+    print(global, &client.append(message).await?)
+}
+
+fn print(global: &Global, ack: &Ack) -> Result<(), Failure> {
     let json = json!({
         "seq": ack.seq,
         "message_id": ack.message_id,

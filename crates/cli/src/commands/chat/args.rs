@@ -199,10 +199,13 @@ pub(crate) struct AppendArgs {
     /// When the message was written. Its retention period counts from then. Defaults to now
     #[arg(long, value_parser = date_or_time)]
     pub(crate) time: Option<Timestamp>,
-    /// The id of the message that it answers or reacts to
+    /// Put it in the thread of the message with this id
+    #[arg(long, value_name = "MESSAGE_ID", value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) parent: Option<String>,
+    /// The id of the message that it quotes or reacts to
     #[arg(long, value_name = "MESSAGE_ID")]
     pub(crate) reply_to: Option<String>,
-    /// React to the message in --reply-to. To take a reaction back, redact it
+    /// React to the message in --reply-to with a message of its own. Prefer `eunoe annotate`
     #[arg(
         long,
         value_name = "EMOJI",
@@ -220,6 +223,37 @@ pub(crate) struct AppendArgs {
     )]
     pub(crate) event: Option<String>,
     /// Idempotency key: the same id never appends a second message. Defaults to a random id
+    #[arg(long, value_name = "ID", default_value = "")]
+    pub(crate) request_id: String,
+}
+
+/// `eunoe annotate`
+#[derive(Args)]
+pub(crate) struct AnnotateArgs {
+    #[command(flatten)]
+    pub(crate) which: ConversationSelector,
+    #[command(flatten)]
+    pub(crate) message: MessageSelector,
+    /// Role of the author. With --private, it defaults to agent
+    #[arg(long, value_enum, required_unless_present = "private")]
+    pub(crate) from: Option<AuthorRole>,
+    /// The author's reference. Defaults to the assignee for an agent, or else to the first participant with
+    /// that role
+    #[arg(long, value_name = "SUBJECT")]
+    pub(crate) author: Option<String>,
+    /// What it states, such as vote or reaction/👍. At most 64 bytes
+    #[arg(long, value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) name: String,
+    /// Replaces the author's previous value of that name. At most 256 bytes
+    #[arg(long, allow_hyphen_values = true, required_unless_present = "take_back")]
+    pub(crate) value: Option<String>,
+    /// Take back the author's value of that name
+    #[arg(long, conflicts_with = "value")]
+    pub(crate) take_back: bool,
+    /// Make it a private note, which visitors never see
+    #[arg(long)]
+    pub(crate) private: bool,
+    /// Idempotency key: the same id never stores a second annotation. Defaults to a random id
     #[arg(long, value_name = "ID", default_value = "")]
     pub(crate) request_id: String,
 }
@@ -371,6 +405,12 @@ pub(crate) struct ReadArgs {
     /// Start at this sequence number
     #[arg(long, value_name = "SEQ")]
     pub(crate) from_seq: Option<u64>,
+    /// Read only the messages without a parent, each with its count of replies and its annotations
+    #[arg(long)]
+    pub(crate) roots: bool,
+    /// Read only the replies to the message with this id, each with its annotations
+    #[arg(long, value_name = "MESSAGE_ID", conflicts_with = "roots")]
+    pub(crate) thread: Option<String>,
     /// Maximum number of messages to read. Defaults to all
     #[arg(long, value_name = "N")]
     pub(crate) limit: Option<usize>,

@@ -29,6 +29,11 @@ pub(crate) async fn run(global: &Global, arguments: ReadArgs) -> Result<(), Fail
         start: arguments.from_seq.map_or(MessageStart::End, MessageStart::Seq),
         page_size: i32::try_from(left.min(limits::PAGE_MAX)).unwrap_or(0),
     });
+    if let Some(root) = arguments.thread {
+        pages = pages.replies_to(root);
+    } else if arguments.roots {
+        pages = pages.roots_only();
+    }
     while left > 0
         && let Some(page) = pages.next_page().await?
     {

@@ -9,7 +9,7 @@ use eunoe_cli_common::json::{insert_text, insert_time, short};
 use eunoe_cli_common::output::{labelled, printable};
 use eunoe_client::types::part::Content;
 use eunoe_client::types::{
-    Attachment, ContentState, Conversation, ConversationState, Data, Message, Part, Participant,
+    Annotation, Attachment, ContentState, Conversation, ConversationState, Data, Message, Part, Participant,
     ParticipantKind, Profile, Redaction, Timestamp,
 };
 use eunoe_types::content_type::{EVENT, REACTION};
@@ -179,12 +179,41 @@ pub(super) fn message_json(message: &Message) -> Map<String, Value> {
         }
     }
     insert_meanings(&mut object, message);
+    insert_family(&mut object, message);
     let is_plain = |part: &Part| matches!(part.content, Some(Content::Text(_) | Content::Attachment(_)));
     if !readable_parts(message).iter().all(is_plain) {
         let parts: Vec<Value> = message.parts.iter().map(part_json).collect();
         object.insert("parts".to_owned(), parts.into());
     }
     object
+}
+
+/// Inserts the message's parent, and what it has under it.
+fn insert_family(object: &mut Map<String, Value>, message: &Message) {
+    insert_text(object, "parent", &message.parent_message_id);
+    let annotation_json = |it: &Annotation| {
+        let author = it.author.clone().unwrap_or_default();
+        let mut json = json!({"name": it.name, "value": it.value, "from": kind(&author), "seq": it.seq, "private": it.private});
+        if !author.subject.is_empty() {
+            json["author"] = author.subject.into();
+        }
+        json
+    };
+    for (name, value) in [
+        ("annotation", message.annotation.as_ref().map(annotation_json)),
+        ("replies", (message.replies > 0).then(|| message.replies.into())),
+        (
+            "annotations",
+            (!message.annotations.is_empty())
+                .then(|| message.annotations.iter().map(annotation_json).collect()),
+        ),
+        (
+            "more_annotations",
+            message.more_annotations.then_some(true.into()),
+        ),
+    ] {
+        object.extend(value.map(|value| (name.to_owned(), value)));
+    }
 }
 
 /// Inserts `private`, and `reply_to`, `reaction` and `event` from the first part of each kind.
@@ -292,6 +321,38 @@ fn text_of(message: &Message) -> String {
     texts.collect::<Vec<_>>().join("\n")
 }
 
+/// Describes the message's parent. For an annotation, that replaces its part.
+fn parent_text(message: &Message) -> Option<String> {
+    let parent = Some(&message.parent_message_id).filter(|id| !id.is_empty())?;
+    Some(match &message.annotation {
+        None => format!("[reply to {parent}]"),
+        Some(it) if it.name.is_empty() => format!("[annotates {parent}]"),
+        Some(it) if it.value.is_empty() => format!("[annotates {parent}: takes back {}]", it.name),
+        Some(it) => format!("[annotates {parent}: {}={}]", it.name, it.value),
+    })
+}
+
+/// Formats what a message has under it as further columns.
+fn children_text(message: &Message) -> String {
+    let annotations = message.annotations.iter().map(|it| {
+        let author = it.author.clone().unwrap_or_default();
+        let note = if it.private { " (private)" } else { "" };
+        format!(
+            "{}={} by {}{note}",
+            it.name,
+            it.value,
+            participant_text(&author, &author.subject)
+        )
+    });
+    let annotations =
+        Vec::from_iter(annotations.chain(message.more_annotations.then(|| "and older ones".to_owned())));
+    let replies = (message.replies > 0).then(|| format!("{} in --thread {}", message.replies, message.id));
+    labelled(&[
+        ("replies", &replies.unwrap_or_default()),
+        ("annotations", &annotations.join(", ")),
+    ])
+}
+
 /// Formats a message as one line of text.
 pub(super) fn message_text(message: &Message) -> String {
     let author = message.author.clone().unwrap_or_default();
@@ -302,10 +363,14 @@ pub(super) fn message_text(message: &Message) -> String {
         .unwrap_or_default();
     let state =
         (message.state() != ContentState::Ok).then(|| format!("[{}]", content_state(message.state())));
-    let parts = readable_parts(message).iter().map(part_text);
+    let parts = readable_parts(message)
+        .iter()
+        .filter(|_| message.annotation.is_none())
+        .map(part_text);
     let note = message.private.then(|| "[private note]".to_owned());
     let pieces: Vec<String> = note
         .into_iter()
+        .chain(parent_text(message))
         .chain(state)
         .chain(parts)
         .filter(|piece| !piece.is_empty())
@@ -313,5 +378,9 @@ pub(super) fn message_text(message: &Message) -> String {
     let content = printable(&pieces.join(" "));
     let author = participant_text(&author, &author.subject);
     let edited = if message.edits > 0 { "  (edited)" } else { "" };
-    format!("{:>6}  {time}  {author}: {content}{edited}", message.seq)
+    format!(
+        "{:>6}  {time}  {author}: {content}{edited}{}",
+        message.seq,
+        children_text(message)
+    )
 }

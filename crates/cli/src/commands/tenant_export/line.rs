@@ -11,8 +11,8 @@ use eunoe_cli_common::json::{insert_text, object, short, time_text};
 use eunoe_cli_common::output::json_line;
 use eunoe_client::types::part::Content;
 use eunoe_client::types::{
-    ContentState, Conversation, ConversationState, Data, DetailPurpose, Message, Part, Participant,
-    ParticipantKind, Profile,
+    Annotation, ContentState, Conversation, ConversationState, Data, DetailPurpose, Message, Part,
+    Participant, ParticipantKind, Profile,
 };
 use eunoe_import::RECORD_BYTES_MAX;
 use serde_json::{Value, json};
@@ -106,38 +106,52 @@ impl Line {
     }
 
     /// Adds a message, or counts it as left out. `files` has the attachments by the index of their parts.
-    pub(super) fn add(&mut self, message: &Message, mut files: HashMap<usize, Value>) {
+    pub(super) fn add(&mut self, message: &Message, files: HashMap<usize, Value>) {
         let Message {
             id,
             time,
             author,
-            parts: stored,
+            parts,
             state,
             private,
             purpose_index,
+            parent_message_id,
+            annotation,
             // An import renumbers the messages.
             seq: _,
             // The format has only the current content.
             edits: _,
             edit_time: _,
             redaction: _,
+            // The export reads the replies and annotations themselves.
+            replies: _,
+            annotations: _,
+            more_annotations: _,
         } = message;
         if !has_content(message) {
             return self
                 .counts
                 .leave_out(ContentState::try_from(*state).unwrap_or_default());
         }
-        self.counts.attachments += files.len() as u64;
-        let parts = stored.iter().enumerate();
-        let parts: Vec<Value> = parts
-            .filter_map(|(index, part)| self.part(part, files.remove(&index)))
-            .collect();
-        self.counts.lost_parts += (stored.len() - parts.len()) as u64;
-        if parts.is_empty() {
+        // A reply whose root is left out becomes a root.
+        let parent = self.indexes.get(parent_message_id).copied();
+        let content = match annotation {
+            None => self.content(parts, files),
+            Some(it) if it.name.is_empty() => None,
+            Some(_) if parent.is_none() => return self.counts.lost_annotations += 1,
+            Some(Annotation {
+                name,
+                value,
+                author: _,
+                seq: _,
+                private: _,
+            }) => Some(("annotation", json!({"name": name, "value": value}))),
+        };
+        let Some(content) = content else {
             return self.counts.leave_out(ContentState::Erased);
-        }
+        };
         let author = author.clone().unwrap_or_default();
-        let mut turn = object([("from", json!(role(author.kind)))]);
+        let mut turn = object([("from", json!(role(author.kind))), content]);
         insert_text(&mut turn, "author", &author.subject);
         insert_text(&mut turn, "time", &time_text(time.as_ref()));
         if let Some(purpose) = self.purposes.get(*purpose_index as usize) {
@@ -146,11 +160,7 @@ impl Line {
         if *private {
             turn.insert("private".to_owned(), true.into());
         }
-        let is_plain = parts.len() == 1 && parts[0]["text"].is_string() && parts[0]["about"].is_null();
-        match is_plain {
-            true => turn.insert("text".to_owned(), parts[0]["text"].clone()),
-            false => turn.insert("parts".to_owned(), parts.into()),
-        };
+        turn.extend(parent.map(|index| ("parent_turn".to_owned(), index.into())));
         let index = self.counts.messages as usize;
         if index > 0 {
             self.text.push(',');
@@ -159,6 +169,25 @@ impl Line {
         self.indexes.insert(id.clone(), index);
         self.counts.messages += 1;
         self.counts.lost_authors += u64::from(author.subject.is_empty());
+    }
+
+    /// Returns the key and value of a turn's content, unless no part is left.
+    fn content(
+        &mut self,
+        stored: &[Part],
+        mut files: HashMap<usize, Value>,
+    ) -> Option<(&'static str, Value)> {
+        self.counts.attachments += files.len() as u64;
+        let parts = stored.iter().enumerate();
+        let parts = Vec::from_iter(parts.filter_map(|(index, part)| self.part(part, files.remove(&index))));
+        self.counts.lost_parts += (stored.len() - parts.len()) as u64;
+        match &parts[..] {
+            [] => None,
+            [only] if only["text"].is_string() && only["about"].is_null() => {
+                Some(("text", only["text"].clone()))
+            }
+            _ => Some(("parts", parts.into())),
+        }
     }
 
     fn part(&self, part: &Part, file: Option<Value>) -> Option<Value> {

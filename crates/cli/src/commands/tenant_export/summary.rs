@@ -28,6 +28,8 @@ pub(super) struct Counts {
     pub(super) withheld: u64,
     /// Parts that are erased or withheld, or quote a message that is not an earlier turn.
     pub(super) lost_parts: u64,
+    /// Readable annotations of a message that is left out.
+    pub(super) lost_annotations: u64,
     /// Exported messages whose author is erased or withheld.
     pub(super) lost_authors: u64,
     pub(super) lost_participants: u64,
@@ -78,6 +80,7 @@ impl Summary {
         total.redacted += counts.redacted;
         total.withheld += counts.withheld;
         total.lost_parts += counts.lost_parts;
+        total.lost_annotations += counts.lost_annotations;
         total.lost_authors += counts.lost_authors;
         total.lost_participants += counts.lost_participants;
         total.lost_details += counts.lost_details;
@@ -146,6 +149,7 @@ impl Summary {
                 "redacted": counts.redacted,
                 "withheld": counts.withheld,
                 "parts": counts.lost_parts,
+                "annotations": counts.lost_annotations,
                 "authors": counts.lost_authors,
                 "participants": counts.lost_participants,
                 "details": counts.lost_details,
@@ -185,6 +189,7 @@ impl Summary {
                 counts.lost_parts,
                 "parts left out as unreadable or as quotations of a missing message",
             ),
+            (counts.lost_annotations, "annotations left out with their message"),
             (
                 counts.lost_authors,
                 "messages without their erased or withheld author",

@@ -66,7 +66,7 @@ pub(in crate::data) fn append_with(
             *id,
             HeadRow {
                 last_time: message.time,
-                ..before.clone()
+                ..before
             },
         );
     }

@@ -56,6 +56,22 @@ pub struct Page {
     pub notes: Vec<Seq>,
 }
 
+impl Page {
+    /// Keeps the first `count` messages for which `is_kept` holds, and only the rows that those refer to.
+    pub fn retain(&mut self, count: usize, is_kept: impl Fn(&MessageRow) -> bool) {
+        self.messages.retain(|(_, row)| is_kept(row));
+        self.messages.truncate(count);
+        let rows = || self.messages.iter().map(|(_, row)| row);
+        self.participants
+            .retain(|number, _| rows().any(|row| row.participant == *number));
+        self.key_sets.retain(|number, _| {
+            rows()
+                .flat_map(|row| &row.sections)
+                .any(|it| it.key_set == *number)
+        });
+    }
+}
+
 /// A conversation's notes, and whether they are hidden.
 pub struct Sight {
     /// What a desk has added to the conversation.

@@ -58,10 +58,10 @@ fn page(
         root: root.map(|number| MessageId(numbered(number))),
     };
     let (answer, transcript) = (
-        query.run(rows).unwrap(),
-        data::answer(rows, &query.to_bytes()).unwrap(),
+        query.run(rows).expect("reads"),
+        data::answer(rows, &query.to_bytes()).expect("reads"),
     );
-    assert_eq!(data::replay(&query, &transcript).unwrap().0, answer);
+    assert_eq!(data::replay(&query, &transcript).expect("replays").0, answer);
     answer
 }
 
@@ -189,7 +189,7 @@ fn listed(rows: &Rows, view: (Viewer, Option<u16>), backward: bool, size: usize)
         let mut seqs = found.page.messages.iter().map(|(seq, _)| seq.0);
         for it in &found.children {
             all.push((
-                seqs.next().unwrap(),
+                seqs.next().expect("is listed"),
                 it.replies,
                 seqs.by_ref().take(it.annotations).collect(),
             ));

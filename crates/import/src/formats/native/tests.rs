@@ -280,3 +280,47 @@ fn a_desk_state_or_a_quote_that_cannot_be_stored_is_refused() {
         assert_eq!(refused(&format!(r#"{{"id":"t","visitor":"v",{keys}}}"#)).0, field);
     }
 }
+
+#[test]
+fn a_parent_that_cannot_be_stored_is_refused() {
+    let line = |last: &str| {
+        format!(
+            r#"{{"id":"t","turns":[{{"from":"bot","text":"a","purpose":"p"}},{{"from":"bot","text":"b","parent_turn":0,"private":true}},
+            {{"from":"bot","parent_turn":0,"annotation":{{"name":"n","value":""}}}},{{"from":"bot",{last}}}]}}"#
+        )
+    };
+    for (last, field) in [
+        (r#""text":"x","parent_turn":3"#, "parent_turn"),
+        (r#""text":"x","parent_turn":"0""#, "parent_turn"),
+        (r#""text":"x","parent_turn":1,"private":true"#, "parent_turn"),
+        (
+            r#""parent_turn":1,"annotation":{"name":"n","value":"v"}"#,
+            "parent_turn",
+        ),
+        (
+            r#""parent_turn":2,"annotation":{"name":"n","value":"v"}"#,
+            "parent_turn",
+        ),
+        (
+            r#""parent_turn":0,"purpose":"q","annotation":{"name":"n","value":"v"}"#,
+            "parent_turn",
+        ),
+        (
+            r#""parent_turn":0,"annotation":{"name":"n","valeu":"v"}"#,
+            "annotation.value",
+        ),
+        (r#""parent_turn":0,"annotation":{"value":"v"}"#, "annotation.name"),
+        (
+            r#""text":"x","parent_turn":0,"annotation":{"name":"n","value":"v"}"#,
+            "annotation",
+        ),
+    ] {
+        assert_eq!(refused(&line(last)).0, format!("turns[3].{field}"), "{last}");
+    }
+    let chat = parse(&line(r#""text":"x","annotation":"of another tool""#)).unwrap();
+    assert_eq!(
+        (chat.turns[2].parent, chat.turns[2].purpose.as_deref()),
+        (Some(1), Some("p"))
+    );
+    assert_eq!(chat.unknown_keys.counts().len(), 1);
+}

@@ -21,7 +21,9 @@ impl Cluster {
     }
 
     async fn identify(&self, caller: ClientIdentity) -> ApiResult<proto::DescribeCallerResponse> {
+        let version = self.control().with_view(eunoe_core::control::cluster_version)??;
         Ok(proto::DescribeCallerResponse {
+            cluster_version: version.unwrap_or_default(),
             role: caller.role.name().to_owned(),
             tenant: caller.tenant.name().map(ToString::to_string).unwrap_or_default(),
             has_subject: caller.subject.is_some(),

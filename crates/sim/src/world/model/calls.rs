@@ -2,12 +2,12 @@
 
 use eunoe_chat::call::requester::RequesterIdentity;
 use eunoe_chat::chat::{
-    Caller, ConversationName, MessageInput, NewConversation, PartContent, PartInput, Person,
+    Annotation, Caller, ConversationName, MessageInput, NewConversation, PartContent, PartInput, Person,
 };
 use eunoe_chat::wire::timestamp;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control::DEFAULT_CLASS;
-use eunoe_core::data::{ParticipantKind, Profile};
+use eunoe_core::data::{ChildKind, Parent, ParticipantKind, Profile};
 use eunoe_node::services::Services;
 use eunoe_proto::policy::{self, LegalBasis};
 use eunoe_proto::rights::{self, CaseOutcome, place_hold_request};
@@ -104,6 +104,23 @@ fn conversation(chat: Chat, text: &str) -> NewConversation {
         origin: Vec::new(),
         origin_file: None,
         visitor_generation: None,
+    }
+}
+
+fn message(conversation: ConversationId, chat: Chat, kind: ParticipantKind, text: &str) -> MessageInput {
+    MessageInput {
+        time: None,
+        is_private: false,
+        masked: 0,
+        parent: None,
+        conversation,
+        request_id: None,
+        author: person(chat.who, kind),
+        parts: vec![PartInput {
+            content: PartContent::Text(text.to_owned()),
+            about: Vec::from_iter(chat.about.map(reference)),
+        }],
+        purpose: name(chat.purpose),
     }
 }
 
@@ -416,26 +433,33 @@ impl Calls {
         kind: ParticipantKind,
         text: &str,
     ) -> ApiResult<()> {
-        let message = MessageInput {
-            time: None,
-            is_private: false,
-            masked: 0,
-            conversation: id,
-            request_id: None,
-            author: person(chat.who, kind),
-            parts: vec![PartInput {
-                content: PartContent::Text(text.to_owned()),
-                about: Vec::from_iter(chat.about.map(reference)),
-            }],
-            purpose: name(chat.purpose),
-        };
-        self.services.chat.append(&self.tenant, message).await.map(drop)
+        self.services
+            .chat
+            .append(&self.tenant, message(id, chat, kind, text))
+            .await
+            .map(drop)
     }
 
-    /// Creates a conversation with the reference `text`, and appends that text.
+    /// Creates a conversation with the reference `text`, appends that text, and annotates it with that text.
     async fn write(&self, chat: Chat, text: &str) -> ApiResult<()> {
         let id = self.create(chat, text).await?;
-        self.append(id, chat, ParticipantKind::Visitor, text).await?;
+        let own = || message(id, chat, ParticipantKind::Visitor, text);
+        let root = Box::pin(self.services.chat.append(&self.tenant, own())).await?;
+        let annotation = MessageInput {
+            parts: vec![
+                Annotation {
+                    name: "vote".into(),
+                    value: text.into(),
+                }
+                .to_part(),
+            ],
+            parent: Some(Parent {
+                id: root.id,
+                kind: ChildKind::Annotation,
+            }),
+            ..own()
+        };
+        Box::pin(self.services.chat.append(&self.tenant, annotation)).await?;
         let (target, change) = (
             ConversationName::Id(id),
             request!(desk::UpdateConversationRequest {

@@ -56,6 +56,8 @@ pub(super) struct Message {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Served {
     pub(super) message: bool,
+    /// The person's annotation of the message. It is about no other person.
+    pub(super) annotation: bool,
     pub(super) label: bool,
     /// The title that was set for the message's purpose.
     pub(super) title: bool,
@@ -140,6 +142,7 @@ impl Model {
                 && message
                     .about
                     .is_none_or(|id| is_unopposed(id) && self.permits(id, purpose)),
+            annotation: label,
             label,
             title: label && message.chat.renames,
             reference,

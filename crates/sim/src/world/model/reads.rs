@@ -1,7 +1,7 @@
 //! Reads from a node's services what a sequence compares with the model.
 
 use eunoe_chat::chat::{
-    Caller, ConversationName, MaybeErased, MessageView, PageRequest, PageStart, PartContent,
+    Caller, ConversationName, MaybeErased, MessageView, PageRequest, PageStart, PageView, PartContent,
 };
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control::ErasureRow;
@@ -63,6 +63,7 @@ impl Calls {
     pub(super) async fn read(&self, text: &str, purpose: Purpose, by: &Caller) -> ApiResult<Served> {
         let request = PageRequest {
             only: Vec::new(),
+            view: Some(PageView::Roots),
             backward: false,
             start: PageStart::End,
             size: 1,
@@ -77,7 +78,12 @@ impl Calls {
             .await?;
         let view = Box::pin(service.get_conversation(&self.tenant, by, &chat, &purpose)).await?;
         let naming = view.naming.ok().filter(|it| it.external_ref == text);
+        let children = page.messages.iter().filter_map(|it| it.children.as_ref());
+        let mut annotations = children
+            .flat_map(|it| &it.annotations)
+            .filter_map(MessageView::annotation);
         Ok(Served {
+            annotation: annotations.any(|it| it.value == text),
             message: page.messages.iter().filter_map(text_of).any(|it| it == text),
             label: view.desk.details.labels == [text],
             reference: naming.is_some(),

@@ -177,6 +177,7 @@ impl Caller {
             time: None,
             is_private: false,
             masked: 0,
+            parent: None,
             conversation: chat.id,
             request_id: Some(names::request(append.request)),
             author: names::person(append.author),
@@ -235,6 +236,7 @@ impl Caller {
         let (tenant, name) = (names::tenant(chat.create.tenant), ConversationName::Id(chat.id));
         let request = PageRequest {
             only: Vec::new(),
+            view: None,
             backward,
             start,
             size: PAGE,

@@ -145,6 +145,9 @@ async fn plant_values(shop: &Tenant<'_>, client: &Client, chat: &str) {
             Value::Text => append(input::text(text)).await,
             Value::Note => vec![format!("append {chat} --private --text {text}")],
             Value::AgentItem => append(data("application/vnd.eunoe.item+json", &text)).await,
+            Value::Annotation => vec![format!(
+                "annotate {chat} --seq 1 --from visitor --name vote --value {text}"
+            )],
             Value::Data => append(data("application/json", &text)).await,
             Value::AttachmentName => append(file(&text, "x").await).await,
             Value::Attachment => append(file("x", &text).await).await,

@@ -43,10 +43,11 @@ async fn restoring_older_data_brings_back_no_value_that_was_removed_or_overwritt
     let (reference, label) = (marker(Value::ExternalRef), marker(Value::Label));
     let chat = format!("--ref {reference} --purpose marketing");
     for (shop, new) in shops.iter().zip(["", "new"]) {
-        for seq in 1..=6 {
-            shop.run(&match new {
-                "" => format!("redact {chat} --seq {seq} --reason other"),
-                _ => format!("subject rectify {chat} --seq {seq} --text {new}"),
+        for seq in 1..=7 {
+            // The fourth is the annotation, which is not edited.
+            shop.run(&match new.is_empty() || seq == 4 {
+                true => format!("redact {chat} --seq {seq} --reason other"),
+                false => format!("subject rectify {chat} --seq {seq} --text {new}"),
             })
             .await;
         }

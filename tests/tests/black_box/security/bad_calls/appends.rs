@@ -1,7 +1,7 @@
 //! Appends that must be rejected.
 
 use eunoe_client::input::{attachment, text};
-use eunoe_client::types::{MessageInput, Part, Participant, part};
+use eunoe_client::types::{Annotation, MessageInput, Part, Participant, part};
 use eunoe_proto::chat::{AppendMessageRequest, AppendMessagesRequest, Data, StreamAppendRequest};
 use tonic::Code;
 
@@ -42,6 +42,20 @@ fn with(content: part::Content) -> Part {
     }
 }
 
+/// Makes a message an annotation whose name and value have these sizes.
+fn annotated(message: MessageInput, name: usize, value: usize) -> MessageInput {
+    MessageInput {
+        parts: Vec::new(),
+        parent_message_id: NO_ID.into(),
+        annotation: Some(Annotation {
+            name: "x".repeat(name),
+            value: "x".repeat(value),
+            ..Annotation::default()
+        }),
+        ..message
+    }
+}
+
 pub(super) fn malformed(world: &World) -> Vec<Row> {
     let mut rows = Rows::of(world.certified("platform"));
     let good = || message(&world.open, "anna", 99);
@@ -77,6 +91,12 @@ pub(super) fn malformed(world: &World) -> Vec<Row> {
         ("an author without a name", MessageInput { author: Some(person("", 1)), ..good() }, "author.subject"),
         ("an author of 129 bytes", MessageInput { author: Some(person(&"x".repeat(129), 1)), ..good() }, "author.subject"),
         ("no purpose", MessageInput { purpose: String::new(), ..good() }, "purpose"),
+        ("a malformed parent", MessageInput { parent_message_id: "x".into(), ..good() }, "parent_message_id"),
+        ("an annotation without a parent", MessageInput { parent_message_id: String::new(), ..annotated(good(), 1, 1) }, "parent_message_id"),
+        ("an annotation with a part", MessageInput { parts: vec![text("x")], ..annotated(good(), 1, 1) }, "parts"),
+        ("an annotation without a name", annotated(good(), 0, 1), "annotation.name"),
+        ("a name of 65 bytes", annotated(good(), 65, 1), "annotation.name"),
+        ("a value of 257 bytes", annotated(good(), 64, 257), "annotation.value"),
     ];
     for (name, call, field) in calls {
         let field = format!("message.{field}");

@@ -2,6 +2,7 @@
 
 use eunoe_client::input::by_id;
 use eunoe_client::types::{Participant, ParticipantKind};
+use eunoe_proto::chat::list_messages_request::View;
 use eunoe_proto::chat::{
     GetMessageRequest, ListMessagesRequest, Subscription, TailConversationRequest, TailConversationsRequest,
     get_message_request, list_messages_request, tail_conversation_request,
@@ -56,6 +57,8 @@ pub(super) fn pages(world: &World, foreign_token: &str, foreign_position: &str) 
         ("from a time out of range", ListMessagesRequest { start: Some(From::FromTime(Timestamp { seconds: i64::MAX, nanos: 0 })), ..good.clone() }, "from_time"),
         ("nanos out of range", ListMessagesRequest { start: Some(From::FromTime(Timestamp { seconds: 0, nanos: 2_000_000_000 })), ..good.clone() }, "from_time"),
         ("a negative page size", ListMessagesRequest { page_size: i32::MIN, ..good.clone() }, "page_size"),
+        ("a malformed root", ListMessagesRequest { view: Some(View::RepliesTo("x".into())), ..good.clone() }, "replies_to"),
+        ("a view of single messages", ListMessagesRequest { view: Some(View::RootsOnly(true)), seqs: vec![1], ..good.clone() }, "seqs"),
         ("a malformed token", ListMessagesRequest { page_token: "%".into(), ..good.clone() }, "page_token"),
         ("another conversation's token", ListMessagesRequest { page_token: foreign_token.into(), ..good.clone() }, "page_token"),
         ("a position instead of a token", ListMessagesRequest { page_token: foreign_position.into(), ..good }, "page_token"),

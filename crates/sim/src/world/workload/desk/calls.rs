@@ -1,12 +1,15 @@
 //! Performs the calls of the desk workload on a node's services.
 
-use eunoe_chat::chat::{Caller, ConversationName, MessageInput, PageRequest, PageStart, Person as Named};
+use eunoe_chat::chat::{
+    Annotation, Caller, ConversationName, MessageInput, MessageRef, MessageView, PageRequest, PageStart,
+    PageView, Person as Named,
+};
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::data::ParticipantKind;
+use eunoe_core::data::{ChildKind, Parent, ParticipantKind};
 use eunoe_node::services::Services;
 use eunoe_proto::desk::{InboxFilter, ListInboxRequest, SearchMessagesRequest, UpdateConversationRequest};
 use eunoe_rights::erasure::request::{ErasureRequest, ErasureTarget};
-use eunoe_types::{ConversationId, Role, TenantId, TimeMs};
+use eunoe_types::{ConversationId, Role, Seq, TenantId, TimeMs};
 
 use crate::history::rights::Scope;
 use crate::history::{Chat, Create, Person, Profile, Request, Tenant, Text};
@@ -33,6 +36,10 @@ pub(super) enum Change {
     Create,
     /// The visitor's message or an agent's private note, perhaps with an original time.
     Write(Who, Text, Option<TimeMs>),
+    /// The visitor's or an agent's private reply to the first message.
+    Reply(Who, Text),
+    /// The visitor's annotation of the first message. With `true`, it takes the previous one back.
+    Vote(Text, bool),
     /// Assigns an agent, and removes the previous one.
     Assign(Who),
     Add(Who),
@@ -47,6 +54,8 @@ pub(super) enum Change {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Look {
     Messages,
+    /// The first root, with its count of replies and its annotations.
+    Root,
     Conversation,
     Inbox,
     LabelledInbox,
@@ -93,6 +102,62 @@ impl Ticket {
         }
     }
 
+    fn message(self, who: Who, text: Text) -> MessageInput {
+        MessageInput {
+            conversation: self.id,
+            request_id: Some(names::request(Request(text.0))),
+            author: self.person(who),
+            parts: vec![names::part(text, &[])],
+            purpose: PURPOSE.into(),
+            time: None,
+            is_private: who != Who::Visitor,
+            masked: 0,
+            parent: None,
+        }
+    }
+
+    async fn vote(self, services: &Services, text: Text, takes_back: bool) -> ApiResult<ConversationId> {
+        let value = if takes_back {
+            String::new()
+        } else {
+            text.0.to_string()
+        };
+        let parts = vec![
+            Annotation {
+                name: "vote".into(),
+                value,
+            }
+            .to_part(),
+        ];
+        let message = MessageInput {
+            parts,
+            ..self.message(Who::Visitor, text)
+        };
+        self.add_child(services, message, ChildKind::Annotation).await
+    }
+
+    /// Appends a message under the first one.
+    async fn add_child(
+        self,
+        services: &Services,
+        message: MessageInput,
+        kind: ChildKind,
+    ) -> ApiResult<ConversationId> {
+        let (tenant, name) = (&names::tenant(TENANT), &ConversationName::Id(self.id));
+        let first = services
+            .chat
+            .message(tenant, &Caller::PLATFORM, name, &MessageRef::Seq(Seq(1)), PURPOSE);
+        let parent = Some(Parent {
+            id: first.await?.id,
+            kind,
+        });
+        Ok(services
+            .chat
+            .append(tenant, MessageInput { parent, ..message })
+            .await?
+            .conversation)
+    }
+
     /// Performs a change, and returns the conversation's id.
     pub(super) async fn change(self, services: &Services, change: Change) -> ApiResult<ConversationId> {
         let (tenant, name) = (&names::tenant(TENANT), &ConversationName::Id(self.id));
@@ -111,19 +176,17 @@ impl Ticket {
             }
             Change::Write(who, text, time) => {
                 let message = MessageInput {
-                    conversation: self.id,
-                    request_id: Some(names::request(Request(text.0))),
-                    author: self.person(who),
-                    parts: vec![names::part(text, &[])],
-                    purpose: PURPOSE.into(),
                     time,
-                    is_private: who != Who::Visitor,
-                    masked: 0,
+                    ..self.message(who, text)
                 };
                 return Ok(Box::pin(services.chat.append(tenant, message))
                     .await?
                     .conversation);
             }
+            Change::Reply(who, text) => {
+                return Box::pin(self.add_child(services, self.message(who, text), ChildKind::Reply)).await;
+            }
+            Change::Vote(text, takes_back) => return Box::pin(self.vote(services, text, takes_back)).await,
             Change::Assign(who) => {
                 Box::pin(
                     services
@@ -185,17 +248,24 @@ impl Ticket {
         let (tenant, name) = (&names::tenant(TENANT), &ConversationName::Id(self.id));
         let (caller, mut messages) = (&self.caller(who), Vec::new());
         let count = match look {
-            Look::Messages => {
+            Look::Messages | Look::Root => {
                 let request = PageRequest {
                     only: Vec::new(),
+                    view: matches!(look, Look::Root).then_some(PageView::Roots),
                     backward: false,
                     start: PageStart::End,
                     size: PAGE,
                 };
                 let page = Box::pin(services.chat.messages(tenant, caller, name, PURPOSE, request)).await?;
-                let rows = page.messages.iter().map(names::row);
-                messages.extend(rows.map(|row| (row.seq, row.content.text())));
-                page.head.0
+                if let Some(root) = page.messages.first().and_then(|it| it.children.as_ref()) {
+                    let vote = |it: &MessageView| Some(Text(it.annotation()?.value.parse().ok()?));
+                    messages.extend(root.annotations.iter().map(|it| (it.seq.0, vote(it))));
+                    root.replies.into()
+                } else {
+                    let rows = page.messages.iter().map(names::row);
+                    messages.extend(rows.map(|row| (row.seq, row.content.text())));
+                    page.head.0
+                }
             }
             Look::Conversation => {
                 let view = Box::pin(services.chat.get_conversation(tenant, caller, name, PURPOSE)).await?;

@@ -34,6 +34,8 @@ enum Expected {
     Nothing,
     /// The visitor's messages, numbered and counted as if there were no note.
     NoNote,
+    /// This count of replies, and this vote.
+    Root(u64, Option<Text>),
 }
 
 /// The calls that were made for one conversation.
@@ -50,6 +52,9 @@ impl Calls {
         match expected {
             Expected::Once => seen.count == 1,
             Expected::Nothing => seen.count == 0 && seen.messages.is_empty(),
+            Expected::Root(replies, vote) => {
+                seen.count == replies && seen.messages.iter().map(|it| it.1).eq(vote.map(Some))
+            }
             Expected::NoNote => {
                 let acknowledged = self.public.iter().filter(|it| it.1).count();
                 let shown: Vec<Option<Text>> = seen.messages.iter().map(|it| it.1).collect();
@@ -101,7 +106,8 @@ impl Client {
                 self.check_listed(Who::Platform, text).await;
                 self.hand_over().await;
                 self.invite().await;
-                self.resolve().await;
+                let has_thread = self.discuss().await;
+                self.resolve(has_thread).await;
                 self.erase(text).await;
             }
             if self.workload.stop.load(Ordering::Relaxed) {
@@ -147,8 +153,33 @@ impl Client {
         }
     }
 
-    /// The conversation is labelled, closed and reopened, and gets another message.
-    async fn resolve(&mut self) {
+    /// The first message gets a reply, a private reply and two votes. Returns whether all were acknowledged.
+    async fn discuss(&mut self) -> bool {
+        let [reply, aside, first, second] = [(); 4].map(|()| self.next_text());
+        for change in [
+            Change::Reply(Who::Visitor, reply),
+            Change::Reply(Who::Agent(2), aside),
+            Change::Vote(first, false),
+            Change::Vote(second, false),
+        ] {
+            if !self.attempt(change, ATTEMPTS).await {
+                return false;
+            }
+        }
+        for (who, replies) in [(Who::Visitor, 1), (Who::Platform, 2)] {
+            self.check(
+                who,
+                Look::Root,
+                Expected::Root(replies, Some(second)),
+                Event::ThreadRead,
+            )
+            .await;
+        }
+        true
+    }
+
+    /// The conversation is labelled and closed, loses its vote, is reopened, and gets another message.
+    async fn resolve(&mut self, has_thread: bool) {
         if self.attempt(Change::Label, ATTEMPTS).await {
             self.check(
                 Who::Platform,
@@ -158,8 +189,20 @@ impl Client {
             )
             .await;
         }
-        if self.attempt(Change::Close, ATTEMPTS).await
-            && self.attempt(Change::Reopen, ATTEMPTS).await
+        if !self.attempt(Change::Close, ATTEMPTS).await {
+            return;
+        }
+        let taking_back = Change::Vote(self.next_text(), true);
+        if has_thread && self.attempt(taking_back, ATTEMPTS).await {
+            self.check(
+                Who::Visitor,
+                Look::Root,
+                Expected::Root(1, None),
+                Event::TakenBack,
+            )
+            .await;
+        }
+        if self.attempt(Change::Reopen, ATTEMPTS).await
             && let Some(text) = self.write(Who::Visitor).await
         {
             self.check(Who::Platform, Look::Search(text), Expected::Once, Event::Reopened)
@@ -177,10 +220,14 @@ impl Client {
         }
     }
 
+    fn next_text(&mut self) -> Text {
+        self.texts += 1;
+        Text(self.texts)
+    }
+
     /// Appends a message or a note, and returns its text if it was acknowledged.
     async fn write(&mut self, who: Who) -> Option<Text> {
-        self.texts += 1;
-        let text = Text(self.texts);
+        let text = self.next_text();
         let time = self
             .workload
             .random

@@ -262,6 +262,7 @@ impl Case {
             time: None,
             is_private: false,
             masked: 0,
+            parent: None,
             conversation: self.id(),
             request_id: Some(names::request(Request(text.0))),
             author: names::person(self.person),
@@ -283,6 +284,7 @@ impl Case {
     ) -> ApiResult<Answer> {
         let request = PageRequest {
             only: Vec::new(),
+            view: None,
             backward: false,
             start: PageStart::End,
             size: PAGE,

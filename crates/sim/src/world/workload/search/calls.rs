@@ -102,6 +102,7 @@ fn message(conversation: ConversationId, author: Person, text: u32) -> MessageIn
         time: None,
         is_private: false,
         masked: 0,
+        parent: None,
     }
 }
 

@@ -1,0 +1,354 @@
+//! Replies and annotations, as described in docs/guide/threads.md.
+
+use std::fs;
+
+use eunoe_client::types::ParticipantKind;
+use eunoe_client::{MessageQuery, TailEvent, TailStart, input};
+use eunoe_tests::cluster::{Cluster, Setup};
+use serde_json::{Value, json};
+
+use crate::rights::scenario::string;
+use crate::rights::tenant::{POLICY, Tenant, caught_up, next_event};
+
+async fn start() -> Cluster {
+    let cluster = Cluster::start_with(Setup {
+        nodes: 1,
+        ..Setup::default()
+    })
+    .await;
+    cluster.until_newest_version(1).await;
+    cluster
+}
+
+/// Runs a write in the conversation `t`, and returns the message's id.
+async fn write(tenant: &Tenant<'_>, line: &str) -> String {
+    string(&tenant.run(&format!("{line} --ref t")).await, "message_id")
+}
+
+/// Reads `t`, and describes each message by its text or state, its count of replies and its annotations.
+async fn shown(tenant: &Tenant<'_>, options: &str) -> Vec<String> {
+    let describe = |message: Value| {
+        let mut words = vec![
+            message
+                .get("text")
+                .unwrap_or(&message["state"])
+                .as_str()
+                .unwrap()
+                .to_owned(),
+        ];
+        words.extend(message["replies"].as_u64().map(|count| format!("+{count}")));
+        for it in message["annotations"].as_array().into_iter().flatten() {
+            words.push(format!(
+                "{}:{}={}",
+                string(it, "author"),
+                string(it, "name"),
+                string(it, "value")
+            ));
+        }
+        words.join(" ")
+    };
+    let messages = tenant.lines(&format!("read --ref t {options}")).await;
+    messages.into_iter().map(describe).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_erasure_keeps_the_replies_of_others_and_removes_the_persons_annotations() {
+    let cluster = start().await;
+    let peers = &Tenant::new(&cluster, "peers");
+    peers
+        .run("conversation create --ref t --profile peer --visitor anna --visitor bert --visitor carl")
+        .await;
+    let root = write(peers, "append --from visitor --author anna --text question").await;
+    write(
+        peers,
+        &format!("append --from visitor --author bert --text answer --parent {root}"),
+    )
+    .await;
+    for (seq, author, value) in [
+        (1, "bert", "1"),
+        (1, "carl", "2"),
+        (1, "bert", "3"),
+        (2, "anna", "4"),
+        (2, "carl", "5"),
+    ] {
+        write(
+            peers,
+            &format!("annotate --seq {seq} --from visitor --author {author} --name vote --value {value}"),
+        )
+        .await;
+    }
+    let thread = format!("--thread {root}");
+    assert_eq!(
+        shown(peers, "--roots").await,
+        ["question +1 carl:vote=2 bert:vote=3"]
+    );
+    assert_eq!(shown(peers, &thread).await, ["answer anna:vote=4 carl:vote=5"]);
+
+    peers.run("subject restrict carl").await;
+    assert_eq!(shown(peers, "--roots").await, ["question +1 bert:vote=3"]);
+    peers.run("subject lift carl --informed").await;
+    peers.run("subject erase anna").await;
+    assert_eq!(
+        shown(peers, "--roots").await,
+        ["ERASED +1 carl:vote=2 bert:vote=3"]
+    );
+    assert_eq!(shown(peers, &thread).await, ["answer carl:vote=5"]);
+
+    // An agent's answer belongs to the visitor, but their annotation is their own too.
+    let desk = &Tenant::with_policy(&cluster, "desk").await;
+    desk.run("conversation create --ref t --visitor anna --agent ida")
+        .await;
+    write(desk, "append --from agent --text answer").await;
+    for from in ["agent", "visitor"] {
+        write(
+            desk,
+            &format!("annotate --seq 1 --from {from} --name like --value {from}"),
+        )
+        .await;
+    }
+    assert_eq!(
+        shown(desk, "--roots").await,
+        ["answer ida:like=agent anna:like=visitor"]
+    );
+    assert!(desk.export("ida", "ida", "").await.contains(r#""value":"agent""#));
+    for (change, directory, is_included) in [("restrict ida", "a", false), ("lift ida --informed", "b", true)]
+    {
+        desk.run(&format!("subject {change}")).await;
+        assert_eq!(
+            desk.export("anna", directory, "")
+                .await
+                .contains(r#""value":"agent""#),
+            is_included
+        );
+    }
+    desk.run("subject erase ida").await;
+    assert_eq!(shown(desk, "--roots").await, ["answer anna:like=visitor"]);
+    assert_eq!(shown(desk, "").await[1], "ERASED");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_visitor_learns_nothing_of_notes_and_of_what_is_under_them() {
+    let cluster = start().await;
+    let tenant = &Tenant::new(&cluster, "notes");
+    let policy = tenant.write(
+        "policy.toml",
+        &format!("{POLICY}[tokens]\npurposes = ['support']"),
+    );
+    tenant.run(&format!("policy apply {policy}")).await;
+    let id = string(
+        &tenant
+            .run("conversation create --ref t --visitor anna --agent ida")
+            .await,
+        "id",
+    );
+    let note = write(tenant, "append --private --text note").await;
+    let root = write(tenant, "append --from visitor --text question").await;
+    for parent in [&note, &root] {
+        write(
+            tenant,
+            &format!("append --private --text aside --parent {parent}"),
+        )
+        .await;
+        write(
+            tenant,
+            &format!("annotate --private --message-id {parent} --name pin --value 1"),
+        )
+        .await;
+    }
+    let anna = tenant.token("subject", "anna").await;
+    let vote = tenant
+        .run(&format!(
+            "annotate --ref t --seq 1 --from visitor --name vote --value up {anna}"
+        ))
+        .await;
+    assert_eq!(vote["seq"], 2);
+    assert_eq!(
+        shown(tenant, "--roots").await,
+        ["note +1 ida:pin=1", "question +1 ida:pin=1 anna:vote=up"]
+    );
+    assert_eq!(
+        shown(tenant, &format!("--roots {anna}")).await,
+        ["question anna:vote=up"]
+    );
+    assert_eq!(shown(tenant, &format!("--thread {root} {anna}")).await, [""; 0]);
+    let client = tenant.client_of("subject", "anna").await;
+    let mut pages = client
+        .list_messages(MessageQuery::all(input::by_id(&id), "support"))
+        .roots_only();
+    let page = pages.next_page().await.unwrap().unwrap();
+    assert_eq!((page.head_seq, page.messages[0].annotations[0].seq), (2, 2));
+    let mut tail = Box::pin(client.tail(input::by_id(&id), "support", TailStart::Position(page.position)))
+        .await
+        .unwrap();
+    let answer = write(
+        tenant,
+        &format!("append --from agent --text answer --parent {root}"),
+    )
+    .await;
+    let event = next_event(&mut tail).await;
+    assert!(
+        matches!(event, Ok(TailEvent::Message(it)) if it.seq == 3 && it.id == answer && it.parent_message_id == root)
+    );
+    assert_refused_parents(tenant, &anna, &note, &answer).await;
+}
+
+async fn assert_refused_parents(tenant: &Tenant<'_>, anna: &str, note: &str, answer: &str) {
+    for line in [
+        "read --thread",
+        "append --from visitor --text x --parent",
+        "annotate --from visitor --name x --value x --message-id",
+    ] {
+        let error = async |parent: &str| tenant.error(&format!("{line} {parent} --ref t {anna}")).await;
+        let (hidden, missing) = (error(note).await, error(&"0".repeat(32)).await);
+        assert_eq!((&hidden["reason"], &hidden), (&json!("NOT_FOUND"), &missing));
+    }
+    for (parent, reason) in [(note, "PARENT_IS_PRIVATE"), (answer, "PARENT_NESTED")] {
+        tenant
+            .assert_refused(
+                &format!("append --ref t --from agent --author new --text x --parent {parent}"),
+                reason,
+            )
+            .await;
+    }
+    // No key was created for the refused author.
+    tenant.assert_refused("subject show new", "NOT_FOUND").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_annotation_is_live_is_no_activity_and_works_after_closing_and_under_a_hold() {
+    let cluster = start().await;
+    let tenant = &Tenant::with_policy(&cluster, "quiet").await;
+    let id = string(
+        &tenant
+            .run("conversation create --ref t --visitor anna --agent ida")
+            .await,
+        "id",
+    );
+    let root = write(tenant, "append --from visitor --text question").await;
+    tenant.chat("bert").await;
+    let (client, before) = (cluster.client(tenant.name).await, tenant.lines("inbox").await);
+    let mut tail = caught_up(&client, "t", "support", 1).await;
+    let status = |number: u32| {
+        let author = input::participant(ParticipantKind::Visitor, "anna");
+        input::annotation(&id, author, "support", &root, ("status", number.to_string()))
+    };
+    assert!(
+        client
+            .append_many((1..=300).map(status).collect())
+            .await
+            .iter()
+            .all(Result::is_ok)
+    );
+    let Ok(TailEvent::Message(first)) = next_event(&mut tail).await else {
+        panic!("no message")
+    };
+    let own = first.annotation.unwrap();
+    assert_eq!(
+        (&*first.parent_message_id, &*own.name, &*own.value),
+        (&*root, "status", "1")
+    );
+    let mut after = tenant.lines("inbox").await;
+    after[1]["head_seq"] = 1.into();
+    assert_eq!(after, before);
+    assert_eq!(
+        (&after[1]["preview"], &after[1]["unread"]),
+        (&json!("question"), &json!(1))
+    );
+    assert_eq!(tenant.run("read --ref t --roots").await["more_annotations"], true);
+
+    tenant.run("conversation close --ref t").await;
+    tenant
+        .run("hold place --ref t --ground legal-claims --review 2099-01-31")
+        .await;
+    let rating = "annotate --seq 1 --from agent --author new --name rating --value 5 --request-id r";
+    assert_eq!(write(tenant, rating).await, write(tenant, rating).await);
+    write(
+        tenant,
+        "annotate --seq 1 --from visitor --name status --take-back",
+    )
+    .await;
+    assert_eq!(shown(tenant, "--roots").await, ["question new:rating=5"]);
+    for (line, reason) in [
+        (
+            format!("append --from visitor --text x --parent {root}"),
+            "CONVERSATION_CLOSED",
+        ),
+        (rating.replace("--value 5", "--value 4"), "REQUEST_ID_REUSED"),
+        (
+            "subject rectify --seq 2 --text x".to_owned(),
+            "MESSAGE_IS_ANNOTATION",
+        ),
+    ] {
+        tenant.assert_refused(&format!("{line} --ref t"), reason).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn both_exports_and_the_import_carry_parents_and_annotations() {
+    let cluster = start().await;
+    let source = &Tenant::new(&cluster, "source");
+    source
+        .run("conversation create --ref t --visitor anna --agent ida")
+        .await;
+    for text in ["gone", "kept"] {
+        let root = write(source, &format!("append --from visitor --text {text}")).await;
+        write(
+            source,
+            &format!("append --from agent --text re-{text} --parent {root}"),
+        )
+        .await;
+        write(
+            source,
+            &format!("annotate --message-id {root} --from agent --name pin --value <b>"),
+        )
+        .await;
+    }
+    source.run("redact --ref t --seq 1 --reason other").await;
+    let closed = source.run("conversation close --ref t").await["close_time_ms"].take();
+    for change in [
+        "--name vote --value up",
+        "--name vote --take-back",
+        "--name stars --value 5",
+    ] {
+        write(source, &format!("annotate --seq 5 --from visitor {change}")).await;
+    }
+    let (copy, kept) = (
+        source.export("anna", "copy", "").await,
+        string(&source.lines("read --ref t").await[3], "id"),
+    );
+    assert_eq!(
+        copy.matches(&format!(r#""parent_message_id":"{kept}""#)).count(),
+        2
+    );
+    assert!(copy.contains(r#""annotation":{"name":"vote","value":"up"}"#));
+    let page = fs::read_to_string(cluster.dir().join("source-copy/index.html")).unwrap();
+    assert!(page.contains("(taken back)") && page.contains("&lt;b&gt;") && page.contains("Replies to <a"));
+
+    assert_eq!(
+        source.run("export -o all.jsonl").await["left_out"]["annotations"],
+        1
+    );
+    let target = &Tenant::new(&cluster, "target");
+    for _ in 0..2 {
+        target.run("import all.jsonl").await;
+        assert_eq!(shown(target, "--roots").await, ["re-gone", "kept +1 ida:pin=<b>"]);
+    }
+    let root = string(&target.run("read --ref t --roots").await, "id");
+    assert_eq!(
+        shown(target, &format!("--thread {root}")).await,
+        ["re-kept anna:stars=5"]
+    );
+    assert_eq!(
+        target.run("conversation show --ref t").await["close_time_ms"],
+        closed
+    );
+
+    let without = &Tenant::new(&cluster, "without");
+    without
+        .run(&format!(
+            "import all.jsonl --erased {}",
+            without.write("erased.txt", "ida")
+        ))
+        .await;
+    assert_eq!(shown(without, "--roots").await, ["re-gone", "kept +1"]);
+}
