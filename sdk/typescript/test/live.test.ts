@@ -12,20 +12,7 @@ import { Agent } from "undici";
 import * as browser from "../src/browser.js";
 import * as sdk from "../src/node.js";
 import { collect, failure } from "./cluster.js";
-import { agent, asVisitor, clients, cluster, connect, path, platform, purpose, sign, take, tenant, texts } from "./shop.js";
-
-/** Keeps a handler of `view`, and returns a function that waits for a matching view. */
-function watch(chat: sdk.OpenConversation) {
-  let [latest, wake] = [undefined as sdk.ConversationView | undefined, () => {}];
-  chat.on("view", (view) => {
-    latest = view;
-    wake();
-  });
-  return async (matches: (view: sdk.ConversationView) => boolean) => {
-    while (!matches(latest!)) await new Promise<void>((resolve) => (wake = resolve));
-    return latest!;
-  };
-}
+import { agent, asVisitor, clients, cluster, connect, path, platform, purpose, sign, take, tenant, texts, watch } from "./shop.js";
 
 const numbers = (from: number, to: number) => Array.from({ length: to - from }, (_, n) => String(from + n));
 

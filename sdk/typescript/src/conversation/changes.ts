@@ -37,6 +37,8 @@ export interface ChangesOptions {
   purpose: string;
   /** If it is empty, the changes start now. */
   positions: Positions;
+  /** Whether the messages that are annotations come too. */
+  annotations?: boolean | undefined;
 }
 
 /** A new message. */
@@ -57,7 +59,7 @@ export async function* changes(
   settings: ChangesOptions,
   options?: CallOptions,
 ): AsyncGenerator<Change, void> {
-  checkKeys({ name: "the changes' options", keys: ["purpose", "positions"] }, settings);
+  checkKeys({ name: "the changes' options", keys: ["purpose", "positions", "annotations"] }, settings);
   if (!settings.purpose) throw malformed("changes need a purpose", "purpose");
   if (typeof settings.positions?.get !== "function") throw malformed("changes need positions, such as a Map", "positions");
   for (;;) {
@@ -114,7 +116,8 @@ async function* unhandled(source: Source, { conversationId, headSeq }: pb.Head, 
   try {
     for await (const page of pages(chat.listMessages, request, options)) {
       for (const message of page.messages.map(plainMessage)) {
-        if (message.state !== "erased" && message.state !== "withheld") yield { conversationId, message };
+        const isWanted = source.annotations || message.annotation === undefined;
+        if (isWanted && message.state !== "erased" && message.state !== "withheld") yield { conversationId, message };
         await positions.set(conversationId, String(message.seq));
         if (message.seq >= headSeq) return;
       }

@@ -12,12 +12,13 @@ import { attachment, byId, text } from "../input.js";
 import { warn } from "../warn.js";
 import { type ConversationEvents, type ConversationView, Handlers, notify } from "./events.js";
 import { Feed, type FeedEvent } from "./feed.js";
+import { fold } from "./fold.js";
 import type { ConnectionState, Hub } from "./hub.js";
 import type { ConversationOptions } from "./open.js";
 import { type Label, label, type PlainAck, plainAck, type PlainMessage, plainMessage } from "./plain.js";
 import { Timeline } from "./timeline.js";
 
-const EVENTS = ["message", "change", "reset", "typing", "closed", "view", "connection", "error"];
+const EVENTS = ["message", "annotation", "change", "reset", "typing", "closed", "view", "connection", "error"];
 
 /** A message to send. */
 export interface Draft {
@@ -27,8 +28,18 @@ export interface Draft {
   files?: readonly (Blob & { name: string })[] | undefined;
   /** Makes it a note that the visitor never sees. Only agents and bots write notes. */
   private?: boolean | undefined;
+  /** Puts it in the thread of this message, which must have no parent itself. */
+  parentId?: string | undefined;
   /** To repeat a failed `send`, pass its error's `requestId`. The message is then stored at most once. */
   requestId?: string | undefined;
+}
+
+/** An annotation to set. */
+export interface AnnotationDraft extends Pick<Draft, "private" | "requestId"> {
+  /** At most 64 bytes, such as `vote`. */
+  name: string;
+  /** At most 256 bytes. */
+  value: string;
 }
 
 /** An erasure that has started. The client's `erasures` follow it, and return its receipt. */
@@ -81,10 +92,29 @@ export class OpenConversation {
    */
   async send(message: string | Draft, options?: CallOptions): Promise<PlainAck> {
     const draft = typeof message === "string" ? { text: message } : { ...message };
-    checkKeys({ name: "the message", keys: ["text", "files", "private", "requestId"], isOfMessage: true }, draft);
+    checkKeys({ name: "the message", keys: ["text", "files", "private", "parentId", "requestId"], isOfMessage: true }, draft);
     checkAppendOptions(options);
     if (typeof draft.text !== "string") throw malformed("a message needs a text", "text");
-    const sent = this.#append(this.#queue, draft, options);
+    return this.#enqueue(draft, options);
+  }
+
+  /**
+   * Sets the author's value of a name on a message, such as a reaction or a rating. An empty value takes it back.
+   * A closed conversation accepts it. It is stored in order with the calls of `send`.
+   */
+  async annotate(messageId: string, annotation: AnnotationDraft, options?: CallOptions): Promise<PlainAck> {
+    checkKeys({ name: "the annotation", keys: ["name", "value", "private", "requestId"], isOfMessage: true }, annotation);
+    checkAppendOptions(options);
+    const { name, value, private: isPrivate, requestId } = annotation;
+    if (typeof value !== "string") throw malformed('an annotation needs a value; "" takes it back', "value");
+    const draft = { text: "", parentId: messageId, private: isPrivate, requestId };
+    const ack = await this.#enqueue(draft, options, { name, value });
+    this.#feed?.poll();
+    return ack;
+  }
+
+  async #enqueue(draft: Draft, options?: CallOptions, annotation?: AnnotationDraft): Promise<PlainAck> {
+    const sent = this.#append(this.#queue, draft, options, annotation);
     const queue = sent.then(() => false, blocksLater);
     this.#queue = queue;
     try {
@@ -94,12 +124,19 @@ export class OpenConversation {
     }
   }
 
-  /** Returns all messages, oldest first. */
+  /** Returns all messages, oldest first, each with its annotations. Replies are in line. */
   async history(options?: CallOptions): Promise<PlainMessage[]> {
-    const all: PlainMessage[] = [];
-    const request = { ...this.#target, pageSize: 1_000 };
-    for await (const message of this.#client.chat.messages(request, options)) all.push(plainMessage(message));
-    return all;
+    return fold(await this.#list({ case: undefined }, options));
+  }
+
+  /** Like `history`, without the replies. */
+  roots(options?: CallOptions): Promise<PlainMessage[]> {
+    return this.#list({ case: "rootsOnly", value: true }, options);
+  }
+
+  /** Like `history`, with only the replies to a message. */
+  thread(messageId: string, options?: CallOptions): Promise<PlainMessage[]> {
+    return this.#list({ case: "repliesTo", value: messageId }, options);
   }
 
   /** Calls `handler` for each such event, until the returned function is called. */
@@ -111,7 +148,10 @@ export class OpenConversation {
     if (!EVENTS.includes(name)) throw malformed(`the event must be one of ${EVENTS.join(", ")}`);
     if (name === "view") return this.#watch(handler as (view: ConversationView) => void);
     if (name === "error" || name === "connection") return this.#handlers[name].add(handler as () => void);
-    return this.#runningFeed().on<FeedEvent>(name, handler as () => void);
+    if (name !== "message" && name !== "annotation") return this.#runningFeed().on<FeedEvent>(name, handler as () => void);
+    return this.#runningFeed().on("message", (message) => {
+      if ((message.annotation === undefined) === (name === "message")) handler(message as never);
+    });
   }
 
   /** Adds the previous page to the `view`. It waits out a temporary failure. */
@@ -164,7 +204,19 @@ export class OpenConversation {
     return { erasureId: erasure.id, ticket, state: label(ErasureState, erasure.state) };
   }
 
-  async #append(earlier: Promise<boolean> | undefined, draft: Draft, options?: CallOptions): Promise<PlainAck> {
+  async #list(view: pb.ListMessagesRequest["view"], options?: CallOptions): Promise<PlainMessage[]> {
+    const all: PlainMessage[] = [];
+    const request = { ...this.#target, view, pageSize: 1_000 };
+    for await (const message of this.#client.chat.messages(request, options)) all.push(plainMessage(message));
+    return all;
+  }
+
+  async #append(
+    earlier: Promise<boolean> | undefined,
+    draft: Draft,
+    options?: CallOptions,
+    annotation?: AnnotationDraft,
+  ): Promise<PlainAck> {
     const requestId = draft.requestId || newRequestId();
     if (await earlier) {
       const description = "an earlier message of this conversation failed; repeat that one first";
@@ -172,14 +224,14 @@ export class OpenConversation {
     }
     const [{ chat }, { pool }, { files = [] }] = [this.#client, this.#hub, draft];
     const address = { conversationId: this.id, purpose: this.#target.purpose, author: this.#author };
-    const parts = draft.text === "" && files.length > 0 ? [] : [text(draft.text)];
+    const parts = annotation || (draft.text === "" && files.length > 0) ? [] : [text(draft.text)];
     try {
       for (const [number, file] of files.entries()) {
         const header = { ...address, requestId: `${requestId}/${String(number)}` };
         const id = await withToken(pool, () => chat.upload(header, file, options), options);
         parts.push(attachment({ id, name: file.name, contentType: file.type || "application/octet-stream" }));
       }
-      const message = { ...address, requestId, parts, private: draft.private };
+      const message = { ...address, requestId, parts, annotation, private: draft.private, parentMessageId: draft.parentId };
       return plainAck(await withToken(pool, () => chat.append(message, options), options));
     } catch (thrown) {
       throw amend(fromThrown(thrown), { requestId });

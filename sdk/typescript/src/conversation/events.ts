@@ -7,7 +7,7 @@ import type { PlainMessage, PlainParticipant } from "./plain.js";
 export interface ConversationView {
   /** `gone` if it is erased, or may no longer be read. It then has no messages. */
   state: "loading" | "open" | "closed" | "gone";
-  /** The newest messages without a gap, oldest first, each with its current content. */
+  /** The newest messages without a gap, oldest first, each with its current content and annotations. */
   messages: readonly PlainMessage[];
   /** Whether `loadOlder` has more. */
   hasOlder: boolean;
@@ -15,8 +15,10 @@ export interface ConversationView {
 
 /** What the handler of each event gets. */
 export interface ConversationEvents {
-  /** Every message from the first, once and in order. */
+  /** Every message from the first, once and in order, except for annotations. */
   message: PlainMessage;
+  /** Likewise, every message that is an annotation of its `parentId`. */
+  annotation: PlainMessage;
   /** An earlier message was edited or redacted. Replace your copy. */
   change: PlainMessage;
   /** Discard your copies. Content was erased or is withheld, so read the history again. After `gone`, none is readable. */

@@ -11,7 +11,7 @@ import { type ConversationEvents, notify } from "./events.js";
 import type { ConnectionState, Hub, Subscriber } from "./hub.js";
 import { type PlainMessage, plainMessage, plainParticipant } from "./plain.js";
 
-/** A closed conversation has no subscription, but can still be redacted, erased or reopened. */
+/** A closed conversation has no subscription, but can still be annotated, redacted, erased or reopened. */
 const CLOSED_POLL_MS = 15_000;
 const UNREADABLE: readonly ErrorCode[] = ["NOT_FOUND", "PERMISSION_DENIED", "FAILED_PRECONDITION"];
 
@@ -85,6 +85,11 @@ export class Feed implements Subscriber {
     this.#start();
     this.hub.remove(this);
     this.report.connection("stopped");
+  }
+
+  /** Asks for the news of a closed conversation before the next poll. */
+  poll(): void {
+    if (!this.isStopped) this.hub.add(this);
   }
 
   /** Repeats a read until it succeeds. Returns nothing once the feed has stopped. */

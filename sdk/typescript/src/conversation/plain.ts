@@ -22,6 +22,18 @@ export type PlainPart =
   | { type: "attachment"; id: string; name: string; contentType: string; size: number }
   | { type: "unreadable"; state: Label<typeof pb.ContentState> };
 
+/** One author's state on a message, such as a reaction or a rating. */
+export interface PlainAnnotation {
+  /** Empty if it is not readable. */
+  name: string;
+  /** Empty takes the annotation back. */
+  value: string;
+  author: PlainParticipant;
+  /** The sequence number of the message that stores it. */
+  seq: number;
+  private: boolean;
+}
+
 /** A message. Its times are in ISO 8601, in UTC. */
 export interface PlainMessage {
   id: string;
@@ -36,6 +48,16 @@ export interface PlainMessage {
   edits: number;
   editTime?: string;
   redaction?: { reason: Label<typeof pb.RedactionReason>; time: string };
+  /** The message that it replies to or annotates. */
+  parentId?: string;
+  /** The number of its replies. Absent if it has none, and in events. */
+  replies?: number;
+  /** Its current annotations, oldest first. Absent if it has none, and in events. */
+  annotations?: PlainAnnotation[];
+  /** Set if `annotations` is computed from only its newest 256. */
+  moreAnnotations?: true;
+  /** Set if the message itself is an annotation of its parent. */
+  annotation?: PlainAnnotation;
 }
 
 /** Confirms that a message is stored. */
@@ -53,7 +75,7 @@ export interface PlainAck {
 
 /** Converts a message from any call of the client. */
 export function plainMessage(message: pb.Message): PlainMessage {
-  const { id, edits, editTime, redaction } = message;
+  const { id, edits, editTime, redaction, parentMessageId, replies, annotations, annotation } = message;
   return {
     id,
     seq: Number(message.seq),
@@ -68,7 +90,16 @@ export function plainMessage(message: pb.Message): PlainMessage {
     ...(redaction && {
       redaction: { reason: label(pb.RedactionReason, redaction.reason), time: iso(redaction.time) },
     }),
+    ...(parentMessageId && { parentId: parentMessageId }),
+    ...(replies > 0 && { replies }),
+    ...(annotations.length > 0 && { annotations: annotations.map(plainAnnotation) }),
+    ...(message.moreAnnotations && { moreAnnotations: true }),
+    ...(annotation && { annotation: plainAnnotation(annotation) }),
   };
+}
+
+function plainAnnotation({ name, value, author, seq, private: isPrivate }: pb.Annotation): PlainAnnotation {
+  return { name, value, author: plainParticipant(author), seq: Number(seq), private: isPrivate };
 }
 
 export function plainAck(ack: pb.Ack): PlainAck {

@@ -2,6 +2,8 @@
 import { ContentState, ConversationState, Order } from "../generated/eunoe/chat/v1/chat_pb.js";
 import type { ConversationView } from "./events.js";
 import type { Feed } from "./feed.js";
+import { fold } from "./fold.js";
+import type { PlainMessage } from "./plain.js";
 
 const PAGE_SIZE = 50;
 const PAGE_SIZE_MAX = 1_000;
@@ -10,6 +12,8 @@ const GONE: ConversationView = { state: "gone", messages: [], hasOlder: false };
 
 export class Timeline {
   view: ConversationView = { state: "loading", messages: [], hasOlder: false };
+  /** The messages without a gap, annotations included. */
+  #rows: readonly PlainMessage[] = [];
   readonly #removers: (() => void)[];
   #removeReader: (() => void) | undefined;
   /** Counts the resets, each of which outdates the reads in progress. */
@@ -22,11 +26,7 @@ export class Timeline {
     private readonly show: (view: ConversationView) => void,
   ) {
     this.#removers = [
-      feed.on(
-        "change",
-        (changed) => this.#set({ messages: this.view.messages.map((it) => (it.id === changed.id ? changed : it)) }),
-        LASTING,
-      ),
+      feed.on("change", (changed) => this.#set({}, this.#rows.map((it) => (it.id === changed.id ? changed : it))), LASTING),
       feed.on("reset", ({ cause }) => this.#reset(cause === "gone"), LASTING),
       feed.on("closed", () => this.#close(), LASTING),
     ];
@@ -39,44 +39,55 @@ export class Timeline {
   }
 
   loadOlder(): Promise<void> {
-    const [first, resets] = [this.view.messages[0], this.#resets];
-    if (first === undefined || !this.view.hasOlder) return Promise.resolve();
-    const start = { case: "fromSeq", value: BigInt(first.seq - 1) } as const;
-    return (this.#older ??= this.feed
-      .read({ start, order: Order.BACKWARD, pageSize: PAGE_SIZE }, (older, { nextPageToken }) => {
+    return (this.#older ??= this.#readOlder().finally(() => (this.#older = undefined)));
+  }
+
+  /** Reads pages until one has more than annotations. */
+  async #readOlder(): Promise<void> {
+    const resets = this.#resets;
+    for (let first, isDone = false; !isDone && this.view.hasOlder && (first = this.#rows[0]); ) {
+      const start = { case: "fromSeq", value: BigInt(first.seq - 1) } as const;
+      isDone = true;
+      await this.feed.read({ start, order: Order.BACKWARD, pageSize: PAGE_SIZE }, (older, { nextPageToken }) => {
         if (resets !== this.#resets) return;
-        this.#set({ messages: [...older.reverse(), ...this.view.messages], hasOlder: nextPageToken !== "" });
-      })
-      .finally(() => (this.#older = undefined)));
+        isDone = older.some(({ annotation }) => annotation === undefined);
+        this.#set({ hasOlder: nextPageToken !== "" }, [...older.reverse(), ...this.#rows]);
+      });
+    }
   }
 
   async #load(pageSize: number): Promise<void> {
     const [{ chat, target }, resets] = [this.feed, this.#resets];
     const found = await this.feed.persist((options) => chat.getConversation(target, options));
     if (found === undefined || resets !== this.#resets) return;
-    if (found.conversation?.contentState !== ContentState.OK) return this.#set(GONE);
+    if (found.conversation?.contentState !== ContentState.OK) return this.#set(GONE, []);
     this.#isClosed ||= found.conversation.state !== ConversationState.OPEN;
     await this.feed.read({ order: Order.BACKWARD, pageSize }, (newest, { headSeq, nextPageToken }) => {
       if (resets !== this.#resets) return;
       this.#removeReader = this.feed.on(
         "message",
         (message) => {
-          this.#isClosed = false;
-          this.#set({ state: "open", messages: [...this.view.messages, message] });
+          // A closed conversation accepts annotations.
+          this.#isClosed &&= message.annotation !== undefined;
+          this.#set({ state: this.#isClosed ? "closed" : "open" }, [...this.#rows, message]);
         },
         { ...LASTING, after: headSeq },
       );
       const state = this.#isClosed ? "closed" : "open";
-      this.#set({ state, messages: newest.reverse(), hasOlder: nextPageToken !== "" });
+      this.#set({ state, hasOlder: nextPageToken !== "" }, newest.reverse());
     });
+    if (resets !== this.#resets || this.view.messages.length > 0) return;
+    // A reset may have outdated a read that is still in progress.
+    await this.#older;
+    await this.loadOlder();
   }
 
   /** The event does not name the content, so this drops all of it before it reads what remains. */
   #reset(isGone: boolean): void {
-    const pageSize = Math.min(PAGE_SIZE_MAX, Math.max(PAGE_SIZE, this.view.messages.length));
+    const pageSize = Math.min(PAGE_SIZE_MAX, Math.max(PAGE_SIZE, this.#rows.length));
     this.#resets++;
     this.#removeReader?.();
-    this.#set(isGone ? GONE : { messages: [], hasOlder: false });
+    this.#set(isGone ? GONE : { hasOlder: false }, []);
     if (!isGone) void this.#load(pageSize);
   }
 
@@ -85,7 +96,8 @@ export class Timeline {
     if (this.view.state === "open") this.#set({ state: "closed" });
   }
 
-  #set(change: Partial<ConversationView>): void {
-    this.show((this.view = { ...this.view, ...change }));
+  #set(change: Partial<ConversationView>, rows?: readonly PlainMessage[]): void {
+    this.#rows = rows ?? this.#rows;
+    this.show((this.view = { ...this.view, ...change, ...(rows && { messages: fold(rows) }) }));
   }
 }

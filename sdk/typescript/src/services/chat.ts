@@ -11,8 +11,8 @@ import * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
 import { type Items, items } from "../pages.js";
 import { download, upload } from "./attachments.js";
 import { appendBatch } from "./batch.js";
-import { requireNotes } from "./notes.js";
 import { openTail } from "./tail.js";
+import { requireFields, requireParents } from "./versions.js";
 
 const REPLACED = [
   "appendMessage",
@@ -66,6 +66,7 @@ export interface Chat extends Service<typeof pb.ChatService, (typeof REPLACED)[n
 export function bindChat(pool: Pool): Chat {
   const rpcs = bind(pool, pb.ChatService, REPLACED);
   const listMessages: Chat["listMessages"] = async (request, options) => {
+    if (request.view?.case === "repliesTo") await requireParents(pool, options);
     const name = request.conversation?.name;
     const plan = { conversationId: name?.case === "id" ? name.value : undefined };
     return (await unary(pool, pb.ChatService.method.listMessages, request, options, plan)).response;
@@ -78,7 +79,7 @@ export function bindChat(pool: Pool): Chat {
     async append(init, options) {
       checkAppendOptions(options);
       const message = prepare(pb.MessageInputSchema, init, pool.tenant);
-      await requireNotes(pool, [message], options);
+      await requireFields(pool, [message], options);
       const plan = { conversationId: message.conversationId, requestId: message.requestId };
       const { response } = await unary(pool, pb.ChatService.method.appendMessage, { message }, options, plan);
       return present(response.ack);
@@ -86,7 +87,7 @@ export function bindChat(pool: Pool): Chat {
     async appendMany(inits, options) {
       checkAppendOptions(options);
       const messages = inits.map((init) => prepare(pb.MessageInputSchema, init, pool.tenant));
-      await requireNotes(pool, messages, options);
+      await requireFields(pool, messages, options);
       return appendBatch(pool, messages, options);
     },
     messages: items(listMessages, (page) => page.messages),

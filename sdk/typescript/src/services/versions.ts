@@ -1,4 +1,4 @@
-// A node of an older release ignores `private` and `time`, and would show a private note to the visitor.
+// A node of an older release ignores new fields. It would show a private note to the visitor, and store a reply as a root.
 import type { Pool } from "../calls/pool.js";
 import type { CallOptions } from "../calls/settings.js";
 import { fromThrown } from "../calls/status.js";
@@ -9,17 +9,36 @@ import { ClusterService } from "../generated/eunoe/cluster/v1/cluster_pb.js";
 import { DeskService } from "../generated/eunoe/desk/v1/desk_pb.js";
 
 const NOTES_VERSION = 7;
+const PARENTS_VERSION = 17;
 /** The version of a cluster never decreases, so one confirmation is enough. */
-const confirmed = new WeakSet<Pool>();
+const [withNotes, withParents] = [new WeakSet<Pool>(), new WeakSet<Pool>()];
 
-/** Fails unless the cluster stores the private notes and times of `messages`. */
-export async function requireNotes(
-  pool: Pool,
-  messages: MessageInput[],
-  options?: CallOptions,
-): Promise<void> {
+/** Fails unless the cluster stores all fields of `messages`. */
+export async function requireFields(pool: Pool, messages: MessageInput[], options?: CallOptions): Promise<void> {
+  if (messages.some(({ parentMessageId }) => parentMessageId !== "")) await requireParents(pool, options);
+  await requireNotes(pool, messages, options);
+}
+
+/** Fails unless the cluster has replies and annotations. Every role may ask. */
+export async function requireParents(pool: Pool, options?: CallOptions): Promise<void> {
+  if (withParents.has(pool)) return;
+  let version = 0;
+  try {
+    version = (await unary(pool, ClusterService.method.describeCaller, {}, options)).response.clusterVersion;
+  } catch (thrown) {
+    const error = fromThrown(thrown);
+    if (error.reason !== "UNIMPLEMENTED") throw amend(error, { outcome: "no_effect" });
+  }
+  if (version < PARENTS_VERSION) {
+    const description = "the cluster has no replies or annotations until it is fully upgraded";
+    throw new EunoeError({ code: "FAILED_PRECONDITION", reason: "UPGRADE_UNDER_WAY", description });
+  }
+  for (const confirmed of [withNotes, withParents]) confirmed.add(pool);
+}
+
+async function requireNotes(pool: Pool, messages: MessageInput[], options?: CallOptions): Promise<void> {
   const first = messages.find((message) => message.private || message.time !== undefined);
-  if (first === undefined || confirmed.has(pool)) return;
+  if (first === undefined || withNotes.has(pool)) return;
   let isSupported;
   try {
     isSupported = (await byStatus(pool, options)) ?? (await byInbox(pool, first.purpose, options));
@@ -32,7 +51,7 @@ export async function requireNotes(
     const description = "the cluster cannot store private notes or times until it is fully upgraded";
     throw new EunoeError({ code: "FAILED_PRECONDITION", reason: "UPGRADE_UNDER_WAY", description });
   }
-  confirmed.add(pool);
+  withNotes.add(pool);
 }
 
 /** Returns `undefined` if the caller may not read the status. */
