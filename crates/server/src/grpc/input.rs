@@ -111,6 +111,7 @@ pub(super) fn message(input: proto::MessageInput) -> ApiResult<MessageInput> {
     let conversation = conversation_id("conversation_id", &input.conversation_id)?;
     bounded("request_id", &input.request_id, 0, limits::REFERENCE_BYTES_MAX)?;
     let parent = parent(&input)?;
+    let is_private = input.private || input.annotation.as_ref().is_some_and(|it| it.private);
     Ok(MessageInput {
         conversation,
         parent,
@@ -122,7 +123,7 @@ pub(super) fn message(input: proto::MessageInput) -> ApiResult<MessageInput> {
         },
         purpose: purpose("purpose", input.purpose)?,
         time: optional_time("time", input.time)?,
-        is_private: input.private,
+        is_private,
         masked: 0,
     })
 }

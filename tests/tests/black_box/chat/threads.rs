@@ -155,6 +155,10 @@ async fn a_visitor_learns_nothing_of_notes_and_of_what_is_under_them() {
         )
         .await;
     }
+    let ida = input::participant(ParticipantKind::Agent, "ida");
+    let mut pin = input::annotation(&id, ida, "support", &root, ("pin", "1"));
+    pin.annotation.as_mut().unwrap().private = true;
+    cluster.client(tenant.name).await.append(pin).await.unwrap();
     let anna = tenant.token("subject", "anna").await;
     let vote = tenant
         .run(&format!(
