@@ -56,6 +56,9 @@ def test_the_history_has_the_replies_and_annotations_of_the_nodes_views(context,
     ]
     assert (opened.roots(), opened.thread(root), opened.thread(third["id"])) == ([first, third], [second], [])
     assert json.loads(json.dumps(history)) == history
+    for call in (lambda: opened.thread(None), lambda: opened.annotate(root, "vote", None)):
+        with pytest.raises(errors.InvalidArgumentError):
+            call()
 
     client.redact(chat, first["annotations"][-1]["seq"], WITHDRAWN, purpose="support")
     assert values(opened.history()[0]) == values(opened.roots()[0]) == ["down", "public", "private"]

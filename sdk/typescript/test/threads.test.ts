@@ -32,6 +32,7 @@ test("the history, the view and the node's pages agree on replies and annotation
   const live = (await annotations).map(({ parentId, annotation }) => [parentId, annotation?.name, annotation?.value]);
   assert.deepEqual(live, changes.map((it) => [reply.id, ...it]));
   assert.equal((await failure(chat.send({ text: "x", parentId: reply.id }))).reason, "PARENT_NESTED");
+  assert.equal((await failure(chat.send({ text: "x", parentMessageId: root.id } as sdk.Draft))).field, "parentMessageId");
 
   const message = { case: "seq", value: BigInt((await desk.thread(root.id))[0]!.annotations![1]!.seq) } as const;
   await platform.chat.redactMessage({ conversation: sdk.byId(chat.id), purpose, message, reason: sdk.RedactionReason.OTHER });

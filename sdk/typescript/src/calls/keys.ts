@@ -3,7 +3,7 @@ import type { DescMessage, DescOneof } from "@bufbuild/protobuf";
 
 import { type EunoeError, malformed } from "../error.js";
 import { warn } from "../warn.js";
-import { closest, meansPrivate } from "./spelling.js";
+import { closest, meansParent, meansPrivate } from "./spelling.js";
 
 const WARNINGS_MAX = 256;
 const warned = new Set<string>();
@@ -75,6 +75,9 @@ function adviceFor(key: string, shape: Shape, object: Record<string, unknown>): 
   if (shape.isOfMessage && meansPrivate(key)) {
     return shape.keys.includes("private") ? '"private"' : '"private" in the message itself';
   }
+  // A message that is stored without its parent never gets one.
+  const parent = shape.keys.find(meansParent);
+  if (parent !== undefined && meansParent(key) && isBlank(object[parent])) return `"${parent}"`;
   // A key next to the option that it resembles is left over from a spread, such as `purpose` with `purposes`.
   const isUnset = (name: string): boolean => isBlank(object[name]);
   const option = closest(key, shape.keys.filter(isUnset));

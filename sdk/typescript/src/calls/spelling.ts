@@ -7,6 +7,11 @@ export function meansPrivate(key: string): boolean {
   return PRIVATE.test(normal(key)) || closest(key, ["private"]) !== undefined;
 }
 
+/** Whether `key` names a message's parent. */
+export function meansParent(key: string): boolean {
+  return /^parent(message)?(id)?$/.test(normal(key));
+}
+
 /** Returns the name that differs from `key` in case, separators, the prefix "is" or a typing mistake. */
 export function closest(key: string, names: readonly string[]): string | undefined {
   const given = normal(key);

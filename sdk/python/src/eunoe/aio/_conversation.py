@@ -84,6 +84,8 @@ class Conversation:
         self, message_id: str, name: str, value: str, *, private: bool = False, request_id: str | None = None
     ) -> plain.Ack:
         """Sets the author's annotation of a message, also in a closed conversation. An empty value takes it back."""
+        if not isinstance(value, str):
+            raise invalid("value", 'must be a string; "" takes the annotation back')
         message = types.MessageInput(
             conversation_id=self.id,
             author=self._author,
@@ -107,7 +109,7 @@ class Conversation:
 
     async def thread(self, message_id: str) -> list[plain.Message]:
         """Returns the replies to a message, oldest first."""
-        return await self._list(types.ListMessagesRequest(replies_to=message_id))
+        return await self._list(types.ListMessagesRequest(replies_to=message_id or ""))
 
     async def _list(self, request: types.ListMessagesRequest) -> list[plain.Message]:
         request.conversation.id, request.purpose = self.id, self._purpose
