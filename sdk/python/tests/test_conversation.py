@@ -138,6 +138,12 @@ def test_current_is_the_open_conversation_or_a_new_one(person, context, connect,
     second = current()
     assert second.id != first.id and second.history() == []
     assert current().id == second.id
+    own, target = current("visitor/3"), types.ConversationName(id=second.id)
+    guest = types.AddParticipantRequest(conversation=target, purpose="support", participant=eunoe.visitor("visitor/3"))
+    with eunoe.Client(context) as platform:
+        platform.services.desk.add_participant(guest)
+    second.send("newer")
+    assert current("visitor/3").id == own.id
 
 
 def test_a_consent_is_recorded_also_if_the_current_conversation_exists(person, context, connect):

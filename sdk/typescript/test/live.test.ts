@@ -78,6 +78,15 @@ for (const caller of ["visitor", "platform"]) {
   });
 }
 
+test("the current chat is none that the visitor has only joined", async () => {
+  const other = await asVisitor("v/host");
+  await platform.desk.addParticipant({ conversation: sdk.byId(other.id), purpose, participant: sdk.visitor("v/guest") });
+  const own = await (await connect({ role: "subject", subject: "v/guest" })).conversation({ purpose, current: true });
+  await other.send("newer");
+  assert.notEqual(own.id, other.id);
+  assert.equal((await platform.conversation({ purpose, current: true, author: sdk.visitor("v/guest") })).id, own.id);
+});
+
 test("a consent is recorded also if the current chat exists", async () => {
   const client = await connect({ role: "subject", subject: "v/8" });
   const { id } = await client.conversation({ purpose, current: true });

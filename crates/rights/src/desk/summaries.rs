@@ -3,8 +3,10 @@
 use eunoe_chat::call::caller::{Caller, Reader};
 use eunoe_chat::chat::activity::{self, Activity};
 use eunoe_chat::chat::page_size::RESPONSE_BYTES_MAX;
+use eunoe_chat::storage::encrypted::EncryptedView;
 use eunoe_chat::wire::{bounded, page_size};
 use eunoe_cluster::api_error::ApiResult;
+use eunoe_core::data::{ParticipantKind, Profile, Viewer};
 use eunoe_custody::Tenant;
 use eunoe_proto::desk::ListSummariesRequest;
 use eunoe_types::{TenantId, limits};
@@ -12,6 +14,14 @@ use eunoe_types::{TenantId, limits};
 use super::DeskService;
 use super::entry::InboxEntry;
 use super::inbox::PAGE_MAX;
+
+/// Whether a conversation is about its reader.
+fn is_own(view: &EncryptedView, reader: Viewer) -> bool {
+    let first = (0..)
+        .zip(&view.participants)
+        .find(|(_, it)| it.kind == ParticipantKind::Visitor);
+    view.row.profile == Profile::Support && first.is_some_and(|(number, _)| reader.member == Some(number))
+}
 
 impl DeskService {
     /// Returns a page and the token of the next. The caller must be permitted to name the person.
@@ -38,7 +48,7 @@ impl DeskService {
         let (mut entries, mut bytes) = (Vec::new(), 0);
         while let Some(activity) = activities.pop() {
             if let Some(entry) = self
-                .summary((&tenant, &person), caller, activity, &request.purpose)
+                .summary((&tenant, &person), caller, activity, request)
                 .await?
             {
                 bytes += entry.conversation.response_bytes();
@@ -57,12 +67,15 @@ impl DeskService {
         (tenant, person): (&Tenant, &Reader),
         caller: &Caller,
         (activity, id): Activity,
-        purpose: &str,
+        request: &ListSummariesRequest,
     ) -> ApiResult<Option<InboxEntry>> {
-        let Some(read) = self.admitted((tenant, person), &id, purpose).await? else {
+        let Some(read) = self.admitted((tenant, person), &id, &request.purpose).await? else {
             return Ok(None);
         };
         let permitted = self.gate.permit_view(&read, self.chat.rows(&id).await?)?;
+        if request.own_only && !is_own(&permitted, read.viewer()) {
+            return Ok(None);
+        }
         let visit = self.ledger.visit_conversation(tenant.id(), caller, &read).await?;
         self.ledger.note_view(visit.as_ref(), &permitted);
         let mut entry = InboxEntry {

@@ -42,7 +42,7 @@ export async function loadVisitor(): Promise<Visitor> {
 
 async function findOpenChat({ client }: Session): Promise<string | undefined> {
   try {
-    for await (const { id, state } of client.summaries({ purpose })) if (state === "open") return id;
+    for await (const { id, state } of client.summaries({ purpose, ownOnly: true })) if (state === "open") return id;
   } catch (error) {
     // A restricted visitor has no chat that may be read. Starting one reports the cause.
     if (!(error instanceof EunoeError && error.code === "FAILED_PRECONDITION")) throw error;

@@ -17,7 +17,7 @@ const KEYS = ["purpose", "current", "name", "id", "ref", "title", "notice", "con
 export interface ConversationOptions {
   /** The purpose of every read and write. */
   purpose: string;
-  /** Opens the visitor's newest open conversation, or creates one if they have none. */
+  /** Opens the newest open conversation that is about the visitor, or creates one if they have none. */
   current?: boolean | undefined;
   /**
    * Creates the conversation, or opens the one that was created under this name. With a visitor's token, each
@@ -88,9 +88,9 @@ async function findOrCreateCurrent(
     let newest = "";
     let open: pb.Conversation | undefined;
     try {
-      for await (const entry of entriesOf(client.desk, { purpose, subject: author?.subject }, options)) {
+      for await (const entry of entriesOf(client.desk, { purpose, subject: author?.subject, ownOnly: true }, options)) {
         const conversation = present(entry.conversation);
-        if (conversation.profile === pb.Profile.SUPPORT && isUsable(conversation)) open = conversation;
+        if (isUsable(conversation)) open = conversation;
         if (open) break;
         newest ||= conversation.id;
       }

@@ -14,6 +14,8 @@ export interface SummaryOptions {
   purpose: string;
   /** Default: the person whom the token names. */
   subject?: string | undefined;
+  /** Only the support conversations that are about the person, and not those that they joined. */
+  ownOnly?: boolean | undefined;
 }
 
 /** A conversation as one person sees it. A visitor's has nothing of private notes. */
@@ -32,10 +34,10 @@ export interface PlainSummary {
 
 /** Yields the entries of all pages. A person who is not stored has none. */
 export async function* entriesOf(desk: Desk, request: SummaryOptions, options?: CallOptions): AsyncGenerator<InboxEntry, void> {
-  checkKeys({ name: "the summaries' options", keys: ["purpose", "subject"] }, request);
-  const { purpose, subject } = request;
+  checkKeys({ name: "the summaries' options", keys: ["purpose", "subject", "ownOnly"] }, request);
+  const { purpose, subject, ownOnly } = request;
   try {
-    for await (const page of pages(desk.listSummaries, { purpose, subject }, options)) yield* page.entries;
+    for await (const page of pages(desk.listSummaries, { purpose, subject, ownOnly }, options)) yield* page.entries;
   } catch (thrown) {
     const { code, field } = fromThrown(thrown);
     if (code !== "NOT_FOUND" || field !== "subject") throw thrown;

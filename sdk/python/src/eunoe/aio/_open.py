@@ -80,8 +80,8 @@ class Conversations(Parts):
         async for entry in self._entries(purpose, subject):
             yield plain.summary(entry)
 
-    async def _entries(self, purpose: str, subject: str) -> AsyncIterator[types.InboxEntry]:
-        request = types.ListSummariesRequest(purpose=purpose, subject=subject)
+    async def _entries(self, purpose: str, subject: str, *, own_only: bool = False) -> AsyncIterator[types.InboxEntry]:
+        request = types.ListSummariesRequest(purpose=purpose, subject=subject, own_only=own_only)
         try:
             async for page in self.services.desk.list_summaries_pages(request):
                 for entry in page.entries:
@@ -110,7 +110,7 @@ class Conversations(Parts):
         for is_first in (True, False):
             newest, found = "", None
             try:
-                async for entry in self._entries(purpose, subject):
+                async for entry in self._entries(purpose, subject, own_only=True):
                     if _is_usable(entry.conversation):
                         found = entry.conversation
                         break
