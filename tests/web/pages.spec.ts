@@ -166,6 +166,22 @@ test("a redaction and the end of a chat reach both screens", async ({ stack, ope
   expect(await startChat(shop, "Fatima")).not.toBe(chatId);
 });
 
+test("a visitor rates the last answer of a closed chat, and takes that back", async ({ stack, open }) => {
+  const [shop, desk] = [await open(stack.shopUrl), await open(stack.deskUrl("Alex"))];
+  const chatId = await meet(shop, desk, "Rosa");
+  await send(desk, "It ships today");
+  await expect(bubbles(shop)).toHaveText(["It ships today"]);
+  await stack.eunoe("conversation", "close", "--id", chatId);
+  const choice = shop.getByRole("button", { name: "Not helpful" });
+  await choice.click();
+  await expect(choice).toHaveAttribute("aria-pressed", "true");
+  await audit(shop, "widget-rated");
+  await expect(desk.getByText("Rated: Not helpful")).toBeVisible({ timeout: 30_000 });
+  await choice.click();
+  await expect(choice).toHaveAttribute("aria-pressed", "false");
+  await expect(bubbles(shop)).toHaveText(["It ships today"]);
+});
+
 test("an agent closes a chat, and the visitor starts a new one", async ({ stack, open }) => {
   const [shop, desk] = [await open(stack.shopUrl), await open(stack.deskUrl("Alex"))];
   const chatId = await meet(shop, desk, "Lena");

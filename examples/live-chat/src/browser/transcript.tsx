@@ -7,6 +7,7 @@ import { AttachedFile } from "./attachment.js";
 import { type Chat, isEvent } from "./chat.js";
 import { Time } from "./elements.js";
 import { LinkedText } from "./links.js";
+import { ratingOf } from "./rating.js";
 import type { Session } from "./session.js";
 
 const MISSING: Partial<Record<PlainMessage["state"], string>> = {
@@ -68,7 +69,7 @@ function Entry({ message, chat: { conversation }, ...source }: Source & { messag
   const { text, parts } = message;
   if (isEvent(message)) return <p class="event">{text}</p>;
   const author = message.author.subject;
-  const isOwn = author === source.session.subject;
+  const [isOwn, rating] = [author === source.session.subject, ratingOf(message)];
   return (
     <div class={`message${isOwn ? " own" : ""}${message.private ? " note" : ""}`}>
       <p class="byline">
@@ -81,6 +82,7 @@ function Entry({ message, chat: { conversation }, ...source }: Source & { messag
           parts.map((it) => it.type === "attachment" && <AttachedFile key={it.id} file={it} {...{ conversation }} />)}
         {MISSING[message.state] && <em>{MISSING[message.state]}</em>}
       </div>
+      {rating && <p class="byline">Rated: {rating.label}</p>}
     </div>
   );
 }

@@ -6,6 +6,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { type Chat, isEvent, useChat } from "../browser/chat.js";
 import { Composer } from "../browser/composer.js";
 import { Icon, Problem, Unread, useUnreadInTitle } from "../browser/elements.js";
+import { Rating } from "../browser/rating.js";
 import type { Session } from "../browser/session.js";
 import { OFFLINE, useLive } from "../browser/tasks.js";
 import { Transcript } from "../browser/transcript.js";
@@ -132,6 +133,7 @@ function Conversation({
       {(chat.state === "closed" || chat.state === "gone") && (
         <div class="composer ended">
           <p role="status">This chat has ended.</p>
+          <Rating chat={chat} />
           <button onClick={onRestart}>Start a new chat</button>
         </div>
       )}
