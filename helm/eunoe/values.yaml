@@ -82,6 +82,8 @@ automation:
   stepTimeoutSeconds: 240
   # Allows a removal after which one failure stops the cluster.
   allowNoSpare: false
+  # Helm prints the log of a job that fails. Set false for Flux, whose helm-controller can crash on that.
+  printFailedJobLogs: true
   # When the built-in authority renews all certificates.
   renewalSchedule: "17 2 * * *"
   # With your own certificates: a Secret with an operator's ca.crt, tls.crt and tls.key.

@@ -30,6 +30,15 @@ class GitOps(ChartTest):
         self.assertEqual(order, {name: ("PreSync", int(hooks[name]["helm.sh/hook-weight"])) for name in order})
         self.assertEqual(annotations["StatefulSet/chats-1"], {})
 
+    def test_flux_can_keep_helm_from_printing_the_logs_of_jobs(self) -> None:
+        def printing(objects: dict[str, Object]) -> set[str]:
+            annotations = {name: each["metadata"].get("annotations") or {} for name, each in objects.items()}
+            return {name for name, each in annotations.items() if "helm.sh/hook-output-log-policy" in each}
+
+        default = render(**ISSUED)
+        self.assertEqual(printing(default), {name for name in default if name.startswith("Job/")})
+        self.assertEqual(printing(render(**ISSUED, automation={"printFailedJobLogs": False})), set())
+
     def test_a_value_that_only_the_jobs_read_changes_an_object(self) -> None:
         before, after = render(**ISSUED), render(**ISSUED, automation={"operatorKeyGeneration": 1})
         self.assertNotEqual(before["ConfigMap/chats"], after["ConfigMap/chats"])

@@ -32,6 +32,11 @@ argocd.argoproj.io/sync-wave: {{ index . 1 | quote }}
 argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
 {{- end }}
 
+{{/* Makes Helm print the log of a job that fails. */}}
+{{- define "eunoe.hookLogs" -}}
+{{ if dig "printFailedJobLogs" true (.Values.automation | default dict) }}helm.sh/hook-output-log-policy: hook-failed{{ end }}
+{{- end }}
+
 {{/* The jobs' input. */}}
 {{- define "eunoe.release" -}}
 {{- $automation := .Values.automation | default dict }}

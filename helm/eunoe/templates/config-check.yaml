@@ -22,7 +22,7 @@ metadata:
   name: {{ include "eunoe.node" (list $ .) }}-check
   labels: {{- include "eunoe.hookLabels" (list $ "check") | nindent 4 }}
   annotations: {{- include "eunoe.hook" (list "pre-install,pre-upgrade" 0 "PreSync") | nindent 4 }}
-    helm.sh/hook-output-log-policy: hook-failed
+    {{- include "eunoe.hookLogs" $ | nindent 4 }}
 spec:
   backoffLimit: 0
   activeDeadlineSeconds: {{ $hooks.timeoutSeconds | default 240 | int }}

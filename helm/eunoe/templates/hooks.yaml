@@ -32,7 +32,7 @@ metadata:
   name: {{ $.Release.Name }}-{{ index . 0 }}
   labels: {{- include "eunoe.hookLabels" (list $ "job") | nindent 4 }}
   annotations: {{- include "eunoe.hook" (rest .) | nindent 4 }}
-    helm.sh/hook-output-log-policy: hook-failed
+    {{- include "eunoe.hookLogs" $ | nindent 4 }}
 spec:
   backoffLimit: 0
   {{- if eq (index . 0) "prepare" }}
