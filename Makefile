@@ -17,10 +17,10 @@ dist: ## Build a tarball, a Debian package and the chart in target/dist (EUNOE_B
 test-dist: dist ## Unpack both elsewhere and use them (EUNOE_DIST_CHROOT=1 also installs the package; needs root)
 	@scripts/dist/test.sh
 
-demo: ## Import chats into three nodes, kill a leader, show erasure, consent and export (CHATS=FILE.jsonl[.gz])
+demo: ## Import chats into three nodes, kill a leader, show erasure, consent and export (CHATS=FILE EUNOE_BINARIES=DIR)
 	@scripts/demo.sh $(CHATS)
 
-chat: ## Start a cluster, the example live chat and the console
+chat: ## Start a cluster, the example live chat and the console (EUNOE_BINARIES=DIR skips compiling)
 	@scripts/web/chat.sh
 
 test: ## Run the tests (TESTS='-p eunoe-core' selects a crate, TESTS=e11_ a name)
@@ -56,7 +56,7 @@ compat: ## Check that programs and data of the last release still work
 reference: build ## Regenerate the reference for the CLI, the configuration, errors and OpenAPI
 	@python3 -B scripts/docs/reference.py "$${CARGO_TARGET_DIR:-target}/debug"
 
-lint: ## Check formatting, clippy, the protocol, scripts, alerts and the chart
+lint: ## Check formatting, clippy, the protocol, scripts, licences, workflows, alerts and the chart
 	@scripts/lint.sh
 
 bench: ## Run the benchmarks and print a table with ratios (BENCH=scale compares 3, 6 and 9 nodes)

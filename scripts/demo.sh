@@ -2,6 +2,7 @@
 # Demonstrates the guarantees on this machine. Starts three nodes, imports a chat file, kills a leader during
 # the import and reads the same messages from every node. Then erases two visitors and checks that no node
 # returns their messages. Finally follows one customer from consent to export, withdrawal and erasure.
+# With EUNOE_BINARIES, it uses the programs in that directory and builds nothing.
 # Usage: scripts/demo.sh [FILE.jsonl[.gz]]. Stops all its processes, and removes its files unless it fails.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -12,10 +13,14 @@ started=$SECONDS
 log() { printf '[%3d s] %s\n' "$((SECONDS - started))" "$*"; }
 fail() { log "FAILED: $*" >&2; exit 1; }
 
-log "building (the first build takes several minutes)"
-scripts/build.sh
-. scripts/env.sh
-eunoe() { "$CARGO_TARGET_DIR/debug/eunoe" --output json "$@"; }
+if [ -z "${EUNOE_BINARIES:-}" ]; then
+    log "building (the first build takes several minutes)"
+    scripts/build.sh
+fi
+. scripts/tools/programs.sh
+. scripts/dist/tools.sh
+need python3:python3
+eunoe() { "$EUNOE_BINARIES/eunoe" --output json "$@"; }
 json() { python3 -c 'import json, sys; d = json.load(sys.stdin); print(eval(sys.argv[1], {"d": d}))' "$1"; }
 
 dir="$(mktemp -d "${TMPDIR:-/tmp}/eunoe-demo.XXXXXX")"

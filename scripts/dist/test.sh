@@ -39,6 +39,9 @@ cd "$work"
 mkdir tarball
 tar -xf "$dist"/*.tar.gz -C tarball --strip-components 1
 check "$work/tarball"
+# Cargo is not on this path.
+PATH=/usr/bin:/bin EUNOE_BINARIES="$work/tarball/bin" "$scripts/../demo.sh" >/dev/null
+echo "the demo runs without a compiler"
 dpkg-deb -x "$dist"/*.deb package
 check "$work/package/usr"
 grep -q '^ExecStart=/usr/bin/eunoed ' package/lib/systemd/system/eunoed.service

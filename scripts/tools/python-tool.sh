@@ -8,6 +8,10 @@ python_tool() {
     if [ ! -x "$venv/bin/$program" ]; then
         # Install under a temporary name, so that a failed download does not look like a complete one.
         rm -rf "$venv" "$venv.tmp"
+        if ! python3 -c 'import ensurepip, venv' 2>/dev/null; then
+            . "$(dirname "${BASH_SOURCE[0]}")/../dist/tools.sh"
+            need python3-venv:/nonexistent
+        fi
         python3 -m venv "$venv.tmp"
         "$venv.tmp/bin/pip" install --quiet --disable-pip-version-check "$package==$version"
         (cd "$venv.tmp" && "$finish")
