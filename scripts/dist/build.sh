@@ -78,7 +78,7 @@ VERSION="$version" ARCHITECTURE="$(dpkg --print-architecture)" MAINTAINER="$main
 (cd "$root" && find lib usr -type f | LC_ALL=C sort | xargs md5sum >DEBIAN/md5sums)
 dpkg-deb --root-owner-group -Zgzip -z6 --build "$root" "$work/dist" >/dev/null
 
-(cd "$work/dist" && sha256sum -- *.deb *.tar.gz *.tgz >SHA256SUMS)
+scripts/release/checksums.sh "$work/dist"
 rm -rf "$CARGO_TARGET_DIR/dist"
 mv "$work/dist" "$CARGO_TARGET_DIR/dist"
 ls -1 "$CARGO_TARGET_DIR"/dist/*

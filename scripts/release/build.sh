@@ -1,0 +1,33 @@
+#!/usr/bin/env bash
+# Builds and tests the files of a release in target/dist: those of `make dist`, the SDKs' packages and an SBOM.
+# Usage: scripts/release/build.sh TAG. With EUNOE_BINARIES, it compiles nothing.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+. scripts/env.sh
+version="$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml)"
+if [ "${1:-}" != "v$version" ]; then
+    echo "the tag must be v$version, which is the version in Cargo.toml" >&2
+    exit 2
+fi
+make test-dist
+dist="$(realpath "$CARGO_TARGET_DIR/dist")"
+scratch="$(mktemp -d)"
+trap 'rm -rf "$scratch"' EXIT
+
+(
+    . scripts/sdk/python-env.sh
+    unset PYTHONPATH
+    "$python" -m build --outdir "$dist" sdk/python >"$scratch/log" 2>&1 || { cat "$scratch/log" >&2; exit 1; }
+)
+. scripts/tools/node.sh
+npm pack --silent --workspace @eunoe/client --pack-destination "$dist"
+
+# The lock files have every dependency of the programs and of the TypeScript SDK, and also those of the tests.
+. scripts/tools/conda-tool.sh
+conda_tool syft 1.44.0 syft
+mkdir "$scratch/locks"
+cp Cargo.lock package-lock.json "$scratch/locks"
+SYFT_CHECK_FOR_APP_UPDATE=false SYFT_FILE_METADATA_SELECTION=none "$prefix/bin/syft" scan "dir:$scratch/locks" --quiet \
+    --source-name eunoe --source-version "$version" --output "cyclonedx-json=$dist/eunoe-$version.cdx.json"
+scripts/release/checksums.sh "$dist"
+ls -1 "$dist"
