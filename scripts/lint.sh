@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks formatting, clippy, the protocol, the Python scripts, the alerts and the chart. Any warning fails.
+# Checks formatting, clippy, the protocol, the Python scripts, the licences, the workflows, the alerts and the chart. Any warning fails.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 scripts/setup.sh
@@ -9,6 +9,8 @@ scripts/prune-cache.sh
 cargo fmt --all --check
 scripts/tools/clippy.sh
 scripts/tools/buf.sh lint
+scripts/tools/deny.sh
+scripts/tools/actionlint.sh
 . scripts/tools/python-tool.sh
 python_tool ruff 0.14.0 ruff
 "$venv/bin/ruff" check --no-cache scripts tests/kubernetes

@@ -1,0 +1,42 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "23 1 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+env:
+  # The checkout belongs to another user than the container's.
+  GIT_CONFIG_COUNT: 1
+  GIT_CONFIG_KEY_0: safe.directory
+  GIT_CONFIG_VALUE_0: "*"
+
+jobs:
+  long:
+    name: ${{ matrix.command }}
+    strategy:
+      fail-fast: false
+      matrix:
+        command:
+          - make test-all
+          # Each run takes the next thousand seeds.
+          - make sim SEEDS=1000 FIRST="${GITHUB_RUN_NUMBER}000"
+          - make fuzz
+          - make compat
+          - scripts/tools/deny.sh advisories
+    runs-on: ${{ vars.EUNOE_RUNNER || 'ubuntu-24.04' }}
+    timeout-minutes: 360
+    container:
+      image: rust:1.95-bookworm
+      # The slow tests mount file systems and create network namespaces.
+      options: --init --privileged
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The compatibility checks build earlier releases.
+          fetch-depth: 0
+          persist-credentials: false
+      - run: ${{ matrix.command }}
