@@ -51,6 +51,17 @@ def shell(cluster: Cluster, script: str) -> str:
     return output(cluster, "env", *settings, "bash", "-euo", "pipefail", "-c", script)
 
 
+def test_the_readmes_five_commands_end_with_a_valid_receipt(cluster: Cluster) -> None:
+    job, start = blocks("../../README.md", "sh")
+    # The fixture has built and started the cluster.
+    start = re.sub(r"^(make build|eunoe dev) .*\n", "", start, flags=re.MULTILINE)
+    job = job.replace("ERASURE -o", '"$(eunoe erasure list | grep -oE "[0-9a-f]{32}")" -o')
+    (cluster.root / "data").symlink_to(ROOT / "data")
+    printed = shell(cluster, start + job)
+    assert len(job.splitlines()) == 5 and "It is 40-2291." in printed
+    assert 'the ticket identifies the erased data: "visitor/kiosk-0001"' in printed
+
+
 def test_the_curl_tutorial_prints_what_it_shows(cluster: Cluster) -> None:
     # The first block starts a cluster, as the fixture does.
     _, *commands = blocks("curl.md", "sh")
