@@ -49,6 +49,13 @@ pub(super) fn reference(value: &Value, field: &str) -> Result<Option<String>, Ma
     }
 }
 
+/// Reads the index of a turn, spelt in any way that a reference may be, and returns the turn's number.
+pub(super) fn turn_number(value: &Value, field: &str) -> Result<usize, Malformed> {
+    let index = reference(value, field).ok().flatten();
+    let number = index.and_then(|index| index.parse::<usize>().ok()?.checked_add(1));
+    number.ok_or_else(|| malformed(field, "is not the index of a turn"))
+}
+
 /// Reads optional text with a limit. Empty text counts as absent.
 pub(super) fn label(value: &Value, field: &str, bytes_max: usize) -> Result<Option<String>, Malformed> {
     match text(value, field)? {

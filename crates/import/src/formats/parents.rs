@@ -14,10 +14,7 @@ pub(super) fn read(object: &mut Object, turn: &mut Turn, chat: &mut Chat) -> Res
     if index.is_null() {
         return Ok(());
     }
-    let number = index
-        .as_u64()
-        .and_then(|index| usize::try_from(index).ok()?.checked_add(1));
-    turn.parent = Some(number.ok_or_else(|| malformed("parent_turn", "is not the index of a turn"))?);
+    turn.parent = Some(fields::turn_number(&index, "parent_turn")?);
     let given = object.take("annotation");
     if !given.is_null() {
         let read = Object::of(given).and_then(|mut given| annotation(&mut given, chat));
@@ -32,7 +29,10 @@ fn annotation(given: &mut Object, chat: &mut Chat) -> Result<Annotation, Malform
         return Err(fields::missing("value"));
     }
     let name = given.label("name", limits::ANNOTATION_NAME_BYTES_MAX)?;
-    let value = given.label("value", limits::ANNOTATION_VALUE_BYTES_MAX)?;
+    let value = match given.0["value"].is_number() {
+        true => given.reference("value")?,
+        false => given.label("value", limits::ANNOTATION_VALUE_BYTES_MAX)?,
+    };
     chat.unknown_keys.count("turns[].annotation.", &given.0);
     Ok(Annotation {
         name: name.ok_or_else(|| fields::missing("name"))?,

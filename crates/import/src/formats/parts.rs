@@ -79,9 +79,7 @@ pub(super) fn part(value: Value, chat: &mut Chat, settings: &Settings) -> Result
     let about = object.about()?;
     let piece = match ["text", "data", "attachment"].map(|key| object.take(key)) {
         [Value::Null, Value::Null, Value::Null] if object.0.contains_key("quote") => {
-            let index = object.take("quote").as_u64();
-            let number = index.and_then(|index| usize::try_from(index).ok()?.checked_add(1));
-            let number = number.ok_or_else(|| malformed("quote", "is not the index of a turn"))?;
+            let number = fields::turn_number(&object.take("quote"), "quote")?;
             Piece::Quote { number, about }
         }
         [text, Value::Null, Value::Null] if !text.is_null() => Piece::Inline(Part {

@@ -291,7 +291,7 @@ fn a_parent_that_cannot_be_stored_is_refused() {
     };
     for (last, field) in [
         (r#""text":"x","parent_turn":3"#, "parent_turn"),
-        (r#""text":"x","parent_turn":"0""#, "parent_turn"),
+        (r#""text":"x","parent_turn":0.5"#, "parent_turn"),
         (r#""text":"x","parent_turn":1,"private":true"#, "parent_turn"),
         (
             r#""parent_turn":1,"annotation":{"name":"n","value":"v"}"#,
@@ -323,4 +323,15 @@ fn a_parent_that_cannot_be_stored_is_refused() {
         (Some(1), Some("p"))
     );
     assert_eq!(chat.unknown_keys.counts().len(), 1);
+    for index in ["0.0", r#""0""#] {
+        let chat = parse(&line(&format!(
+            r#""parent_turn":{index},"annotation":{{"name":"stars","value":5.0}}"#
+        )))
+        .unwrap();
+        let rating = &chat.turns[3];
+        assert_eq!(
+            (rating.parent, &*rating.annotation.as_ref().unwrap().value),
+            (Some(1), "5")
+        );
+    }
 }
