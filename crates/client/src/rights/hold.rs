@@ -14,7 +14,7 @@ calls! {
         release_hold(ReleaseHoldRequest) -> ReleaseHoldResponse;
         /// Returns all the tenant's holds, ordered by review date (role dpo).
         list_holds(ListHoldsRequest) -> ListHoldsResponse;
-        /// Returns a page of the erasures that holds have deferred (role dpo).
+        /// Returns a page of the deferred erasures (role dpo).
         list_deferred_erasures(ListDeferredErasuresRequest) -> ListDeferredErasuresResponse;
     }
 }

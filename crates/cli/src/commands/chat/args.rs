@@ -46,7 +46,7 @@ pub(crate) enum ConversationCommand {
         #[arg(long, value_name = "N")]
         limit: Option<usize>,
     },
-    /// Close a conversation. It stays readable but accepts no messages
+    /// Close a conversation. It stays readable but accepts only annotations
     Close(ConversationSelector),
     /// Erase a conversation. Its entry remains, but all its content becomes unreadable
     Erase(EraseConversation),

@@ -178,7 +178,7 @@ pub(crate) enum ClusterCommand {
 #[derive(Subcommand)]
 pub(crate) enum BackupsCommand {
     /// Delete old data backups, key trees that can no longer be decrypted, and the remains of failed backups.
-    /// The backup sets that a restore would use now are always kept
+    /// Scheduled backup sets, and those that a restore would use now, are always kept
     Prune {
         /// Number of newest backup sets of each kind to keep
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000))]

@@ -1,4 +1,4 @@
-//! Fetches and prints the erasures that legal holds have deferred.
+//! Fetches and prints the deferred erasures.
 
 use std::path::Path;
 

@@ -32,7 +32,7 @@ pub(crate) enum HoldCommand {
     },
     /// List the holds, earliest review date first, with the erasures that each defers
     List,
-    /// List the erasures that holds have deferred. `eunoe erasure cancel` cancels one
+    /// List the deferred erasures. `eunoe erasure cancel` cancels one
     Deferred {
         /// Save the tickets of their people in this directory. They are personal data
         #[arg(long, value_name = "DIR")]

@@ -38,7 +38,8 @@ class Conversations(Parts):
 
         A visitor's conversation of this `name` is created if it does not exist, as is one with this `ref` if
         `author` is a visitor. That records that `notice` was shown, and a consent by `method` to each purpose in
-        `consent`. Each call records them again, so name only a choice that the visitor has just made.
+        `consent`. Repeating a `name` or `ref` changes no decision. With `current`, each call records the consents
+        again, so name only a choice that the visitor has just made.
         """
         if [bool(current), bool(name), bool(id), bool(ref)].count(True) != 1:
             raise invalid("name", "give one of current, name, id and ref")

@@ -12,7 +12,7 @@ pub(crate) enum RightsCommand {
     Find {
         /// The whole reference or value
         query: String,
-        /// Scan all messages for this e-mail address or phone number instead
+        /// Scan messages, titles, references, labels and fields for this e-mail address or phone number instead
         #[arg(long)]
         in_messages: bool,
     },
