@@ -15,6 +15,7 @@ mod ping;
 mod replica;
 mod server;
 mod share_transfers;
+mod snapshot;
 mod status;
 mod transport;
 pub use client::PeerClient;

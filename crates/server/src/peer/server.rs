@@ -1,6 +1,5 @@
 //! The peer gRPC service. Raft messages go to the groups, and all other requests to the [`PeerHandler`].
 
-use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -11,7 +10,7 @@ use eunoe_cluster::peer::inbound::RaftInbound;
 use eunoe_cluster::peer::outcome::{ChangeOutcome, ProposeOutcome, RefusedGrant, RootMaterial, RootPart};
 use eunoe_cluster::telemetry::attribute::Attribute;
 use eunoe_cluster::telemetry::trace::{self, Stage};
-use eunoe_crypto::{DeferredShare, HandOver, SecretBytes, possession};
+use eunoe_crypto::{DeferredShare, HandOver, possession};
 use eunoe_proto::peer::peer_service_server::{PeerService, PeerServiceServer};
 use eunoe_proto::peer::propose_response::Outcome;
 use eunoe_proto::peer::{
@@ -29,7 +28,7 @@ use eunoe_proto::peer::{
 use eunoe_raft::CallKind;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use eunoe_vault::Slot;
-use futures::future::{BoxFuture, ready};
+use futures::future::ready;
 use futures::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
 
 use tonic::service::interceptor::InterceptedService;
@@ -38,7 +37,8 @@ use tonic::{Request, Response, Status, Streaming};
 use super::authorise::{AdmittedOnly, authenticated, authorise_group, identity, recovery_holder, suspended};
 use super::changes::read_change;
 use super::replica::{serve_changes, serve_group};
-use super::share_transfers::PendingTransfers;
+use super::share_transfers::{PendingTransfers, decrypted};
+use super::snapshot::chunks;
 use super::{PEER_MESSAGE_BYTES_MAX, ping, status};
 
 /// Maximum number of rows in a proof-of-possession request.
@@ -485,41 +485,6 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         let state = self.handler.state(identity(&request)?.node);
         Ok(Response::new(ping::response(self.own, &state)))
     }
-}
-
-/// Decrypts a field of an install request. Returns `None` if the field is empty.
-fn decrypted(key: HandOver, encrypted: &Bytes) -> Result<Option<SecretBytes>, Status> {
-    if encrypted.is_empty() {
-        return Ok(None);
-    }
-    let plaintext = key.open(encrypted);
-    let plaintext =
-        plaintext.map_err(|_| Status::invalid_argument("the root material is encrypted to another key"))?;
-    Ok(Some(plaintext))
-}
-
-/// The chunks of a snapshot. The stream ends without an error only if the sender marked the last piece and
-/// stayed admitted until then.
-fn chunks(
-    pieces: Streaming<RaftSnapshotRequest>,
-    refused: BoxFuture<'static, ()>,
-) -> BoxStream<'static, io::Result<Bytes>> {
-    let failed = |kind: io::ErrorKind| Some((Err(kind.into()), None));
-    stream::unfold(Some((pieces, refused)), move |state| async move {
-        let (mut pieces, mut refused) = state?;
-        let piece = tokio::select! {
-            biased;
-            () = &mut refused => return failed(io::ErrorKind::PermissionDenied),
-            piece = pieces.message() => piece,
-        };
-        match piece {
-            Ok(Some(piece)) if piece.last => None,
-            Ok(Some(piece)) => Some((Ok(piece.body), Some((pieces, refused)))),
-            Ok(None) => failed(io::ErrorKind::UnexpectedEof),
-            Err(_) => failed(io::ErrorKind::ConnectionReset),
-        }
-    })
-    .boxed()
 }
 
 pub(super) fn boot_id(bytes: &[u8]) -> Result<BootId, Status> {

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use eunoe_crypto::HandOver;
+use bytes::Bytes;
+use eunoe_crypto::{HandOver, SecretBytes};
 use eunoe_types::NodeId;
+use tonic::Status;
 
 /// How long an open transfer stays valid. The peer normally uses it immediately.
 const TRANSFER_TTL: Duration = Duration::from_secs(10);
@@ -35,4 +37,15 @@ impl PendingTransfers {
         let (since, keys) = self.lock().remove(&node)?;
         (since.elapsed() < TRANSFER_TTL).then_some(keys)
     }
+}
+
+/// Decrypts a field of an install request. Returns `None` if the field is empty.
+pub(super) fn decrypted(key: HandOver, encrypted: &Bytes) -> Result<Option<SecretBytes>, Status> {
+    if encrypted.is_empty() {
+        return Ok(None);
+    }
+    let plaintext = key.open(encrypted);
+    let plaintext =
+        plaintext.map_err(|_| Status::invalid_argument("the root material is encrypted to another key"))?;
+    Ok(Some(plaintext))
 }
