@@ -187,3 +187,21 @@ async fn the_root_is_replaced_on_demand_and_once() {
         assert_intact(&cluster.client_of(node, TENANT).await, &id).await;
     }
 }
+
+/// A lost node never learns of its removal, so its directory does not show it.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_development_node_does_not_wait_for_a_node_that_was_removed_as_lost() {
+    let mut cluster = Cluster::start_with(Setup {
+        nodes: 1,
+        data_groups: Some(1),
+        ..Setup::default()
+    })
+    .await;
+    let lost = cluster.add_learner().await;
+    cluster.kill(lost).await;
+    cluster.forget(lost);
+    cluster.cli(&removal(&lost.to_string(), &["--lost"])).await;
+    let added = cluster.add_learner().await;
+    assert_eq!(cluster.status_of(1).await.groups[0].learners, [added]);
+    assert_eq!(cluster.context("platform", TENANT, None).endpoints.len(), 2);
+}

@@ -41,6 +41,11 @@ pub(super) async fn run(
         return Err(Failure::local("no node is running that could admit the new one"));
     }
     let client = operator(&layout, &cluster).await?;
+    // The new node waits for most of those that it knows, and a lost node has not recorded its removal.
+    let listed = client.cluster().nodes().await?;
+    for removed in listed.iter().filter(|node| node.state() == NodeState::Removed) {
+        cluster.forget(removed.id);
+    }
     let node = cluster.prepare_node(&layout, location)?;
     let mut children = Children::default();
     children.start(&layout, &cluster, &node).await?;

@@ -320,6 +320,13 @@ impl Cluster {
         self.write(layout)
     }
 
+    /// Marks a node as removed.
+    pub(super) fn forget(&mut self, id: u64) {
+        for node in self.nodes.iter_mut().filter(|node| node.id == id) {
+            node.admitted = false;
+        }
+    }
+
     /// The nodes that belong to the cluster.
     pub(super) fn admitted(&self) -> impl Iterator<Item = &Node> {
         self.nodes.iter().filter(|node| node.admitted)
