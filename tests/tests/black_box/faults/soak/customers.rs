@@ -2,6 +2,7 @@
 //! appends, is found in the inbox and by a search, and gets an export. Most then use a right, after which
 //! every node must hide exactly what that right covers.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
@@ -67,12 +68,36 @@ pub(super) async fn apply_policy(cluster: &Cluster) {
 /// Compares what a node shows of these customers with what their rights allow.
 pub(super) async fn check(cluster: &Cluster, node: u64, customers: &[Customer]) -> Anomalies {
     let (client, mut anomalies) = (cluster.client_of(node, TENANT).await, Anomalies::default());
+    let found = search_tenant(&client).await;
     for customer in customers {
-        if let Some(difference) = customer.compare(&client).await {
+        let differences = [customer.compare(&client).await, customer.compare_search(&found)];
+        for difference in differences.into_iter().flatten() {
             anomalies.other.push(format!("node {node}: {difference}"));
         }
     }
     anomalies
+}
+
+/// Returns the conversations in which a search finds the first message. Unlike a search of one person, it uses
+/// the index.
+async fn search_tenant(client: &Client) -> BTreeSet<String> {
+    let mut search = SearchMessagesRequest {
+        query: "help".into(),
+        purpose: PURPOSE.into(),
+        page_size: 200,
+        ..Default::default()
+    };
+    let mut found = BTreeSet::new();
+    loop {
+        let page = client.search_messages(search.clone()).await.unwrap();
+        for hit in page.hits {
+            assert!(found.insert(hit.conversation_id), "a message is found twice");
+        }
+        if page.next_page_token.is_empty() {
+            return found;
+        }
+        search.page_token = page.next_page_token;
+    }
 }
 
 /// Releases the holds of these customers, and waits until their deferred erasures have started.
@@ -156,6 +181,7 @@ async fn serve(client: &Client, dpo: &Client, name: String, right: Right) -> Cus
     Box::pin(customer.gets_an_export(client)).await;
     Box::pin(customer.use_right(client, dpo)).await;
     assert_eq!(customer.compare(client).await, None);
+    assert_eq!(customer.compare_search(&search_tenant(client).await), None);
     customer
 }
 
@@ -293,6 +319,13 @@ impl Customer {
                 assert_eq!(erasure.err().unwrap().reason, "LEGAL_HOLD");
             }
         }
+    }
+
+    /// Describes the difference between what a search of the tenant found and what it should find.
+    fn compare_search(&self, found: &BTreeSet<String>) -> Option<String> {
+        let is_found = found.contains(&self.conversation);
+        let is_readable = matches!(self.right, Right::None | Right::Withdrawal);
+        (is_found != is_readable).then(|| format!("{} found: {is_found} after {:?}", self.name, self.right))
     }
 
     /// Describes the difference between what reads return and what they should return. A read for each purpose

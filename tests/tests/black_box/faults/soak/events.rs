@@ -4,7 +4,7 @@
 use std::fmt::Display;
 use std::fs;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use eunoe_client::cluster_types::Group;
 use eunoe_tests::wait::{WAIT_TIMEOUT, until, until_true};
@@ -78,6 +78,7 @@ impl Soak {
                 tokio::join!(self.pause(step, other), self.renew_certificate(victim));
             }
             Event::Members => self.replace_node(victim).await,
+            Event::LostVoter => self.lose_voter(victim).await,
             Event::Backup => {
                 self.operate(&["backup"]).await;
                 self.operate(&["backups", "prune", "--keep", "1"]).await;
@@ -94,7 +95,7 @@ impl Soak {
         let (victim, other) = (at(step.victim), at(step.victim + step.other));
         match step.event {
             Event::FullDisk => (DISK, LONG_RUNNING),
-            Event::Members => {
+            Event::Members | Event::LostVoter => {
                 let stays = |node: &u64| [DISK, LONG_RUNNING].contains(node);
                 let leaving = nodes.iter().copied().find(|node| !stays(node));
                 (leaving.unwrap(), LONG_RUNNING)
@@ -243,6 +244,27 @@ impl Soak {
         self.cluster.forget(leaving);
     }
 
+    /// Adds a spare node and kills `lost`. Its vote, its share and its replicas must move before it is removed.
+    async fn lose_voter(&mut self, lost: u64) {
+        let spare = self.cluster.add_learner().await;
+        self.cluster.kill(lost).await;
+        self.cluster.forget(lost);
+        self.operate(&["set-replicas", "3", "--replace-after", "5"]).await;
+        until_true("the spare has the lost voter's vote and share", async || {
+            tokio::time::sleep(STATUS_INTERVAL).await;
+            let status = self.cluster.status_of(LONG_RUNNING).await;
+            let holders = status.root.map(|root| root.holders).unwrap_or_default();
+            holders.contains(&spare) && status.groups[0].voters == self.cluster.nodes()
+        })
+        .await;
+        let stores = |group: &Group| group.replicas.contains(&lost);
+        until_settled(&self.cluster, |groups| !groups.iter().any(stores)).await;
+        // The other events must not count as losses.
+        self.operate(&["set-replicas", "3", "--replace-after", "900"])
+            .await;
+        self.operate(&["remove", &lost.to_string(), "--lost"]).await;
+    }
+
     /// Runs an operator command until it succeeds. An operation in progress may cause it to be refused
     /// temporarily.
     async fn operate(&self, arguments: &[&str]) {
@@ -257,9 +279,21 @@ impl Soak {
         .await;
     }
 
-    /// Takes a backup and runs a restore drill on it. Returns the number of messages that the drill found.
+    /// Waits until a scheduled backup has everything that is acknowledged.
+    pub(super) async fn until_saved(&self) {
+        let operator = self.cluster.operator_of(LONG_RUNNING).await;
+        let since = SystemTime::now();
+        until_true("a scheduled backup has everything", async || {
+            tokio::time::sleep(STATUS_INTERVAL).await;
+            let survival = operator.cluster().backups().await.unwrap().survival;
+            let saved_ms = survival.and_then(|survival| survival.data_saved_ms);
+            saved_ms.is_some_and(|ms| SystemTime::UNIX_EPOCH + Duration::from_millis(ms) > since)
+        })
+        .await;
+    }
+
+    /// Runs a restore drill on the newest backup. Returns the number of messages that the drill found.
     pub(super) async fn drill_restore(&self) -> u64 {
-        self.operate(&["backup"]).await;
         let operator = self.cluster.operator_of(LONG_RUNNING).await;
         let drilled = until_done("a drill", async || operator.cluster().drill_restore(|_| {}).await).await;
         drilled.messages

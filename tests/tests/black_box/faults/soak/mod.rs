@@ -1,7 +1,7 @@
-//! The soak test: nodes in their own network namespaces, a load, erasures, customers who use their rights, and
-//! one fault after another. After every round, each acknowledged message must be on every node, once and at its
-//! position, and nothing that is erased, withdrawn or restricted may be readable. After the last round the
-//! same is checked again, and everything must be restorable.
+//! The soak test: nodes in their own network namespaces, a load, erasures, customers who use their rights,
+//! scheduled backups, and one fault after another. After every round, each acknowledged message must be on every
+//! node, once and at its position, and nothing that is erased, withdrawn or restricted may be readable or found.
+//! After the last round the same is checked again, and the newest scheduled backup must have everything.
 
 mod bounds;
 mod customers;
@@ -39,6 +39,8 @@ const DISK: u64 = 3;
 const NODES: u64 = 5;
 /// Small, so that the log is purged past the position of a node that is down.
 const LIMITS: &str = "snapshot_log_bytes = 1048576";
+/// Short, so that most faults hit a backup.
+const BACKUP_INTERVAL_S: u64 = 10;
 /// Number of acknowledged messages that count as evidence of recovery.
 const ADVANCE: u64 = 200;
 /// Number of messages before the cluster's throughput is measured, because the first ones are slow.
@@ -98,7 +100,7 @@ impl Soak {
             limits: LIMITS,
             arguments: SHORT_LEASE,
             tables: format!(
-                "[backup]\nsite = \"fr/par/par9\"\ndirectory = \"{}\"\n",
+                "[backup]\nsite = \"fr/par/par9\"\ndirectory = \"{}\"\ninterval_s = {BACKUP_INTERVAL_S}\n",
                 destination.display()
             ),
             machines: true,
@@ -161,6 +163,7 @@ impl Soak {
         self.customers.extend(customers);
         self.stored.push(stored);
         self.assert_no_anomalies(anomalies);
+        self.until_saved().await;
     }
 
     /// Checks erased conversations and customers on all nodes concurrently.

@@ -24,7 +24,9 @@ pub(super) enum Event {
     Certificate,
     /// A node is added, and another is removed.
     Members,
-    /// Data and keys are backed up.
+    /// A voter is lost permanently. A spare node takes over by itself, and the voter is then removed.
+    LostVoter,
+    /// An operator takes a backup and prunes, next to the scheduled backups.
     Backup,
     /// A node is down for so long that it must catch up by snapshot.
     Snapshot,
@@ -32,7 +34,7 @@ pub(super) enum Event {
     Move,
 }
 
-pub(super) const EVENTS: [Event; 12] = [
+pub(super) const EVENTS: [Event; 13] = [
     Event::CutOneWay,
     Event::Loss,
     Event::Delay,
@@ -42,6 +44,7 @@ pub(super) const EVENTS: [Event; 12] = [
     Event::FullDisk,
     Event::Certificate,
     Event::Members,
+    Event::LostVoter,
     Event::Backup,
     Event::Snapshot,
     Event::Move,
