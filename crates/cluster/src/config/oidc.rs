@@ -222,3 +222,7 @@ impl Oidc {
         )
     }
 }
+
+#[cfg(test)]
+#[path = "oidc_test.rs"]
+mod tests;

@@ -1,7 +1,7 @@
 use super::permits::CallLimits;
 use super::*;
 
-const GOOD: &str = r#"
+pub(super) const GOOD: &str = r#"
 node_id = 2
 realm = "000102030405060708090a0b0c0d0e0f"
 site = "de/fra/fra1"
@@ -424,100 +424,4 @@ fn web_origins_must_be_in_browser_form() {
         error("[tls]", "[web]\norigins = [\"https://chat.example\"]\n[tls]"),
         "web.origins requires identity.oidc or identity.issuers: browser clients authenticate with a token"
     );
-}
-
-#[test]
-fn the_issuers_keys_have_one_secure_source() {
-    for (keys, refused) in [
-        ("jwks_url = 'https://login.example/keys'", None),
-        ("jwks_url = 'http://127.0.0.1:9/keys'", None),
-        ("jwks_url = 'http://login.example/keys'", Some("jwks_url")),
-        ("jwks_url = 'https://a:b@login.example/keys'", Some("jwks_url")),
-        (
-            "jwks_url = 'https://login.example/keys'\njwks_file = '/k'",
-            Some("jwks_file"),
-        ),
-        ("jwks_file = '/k'\njwks_ca_file = '/ca'", Some("jwks_ca_file")),
-        ("", Some("jwks_file")),
-    ] {
-        let table = format!("[identity.oidc]\nissuer = 'i'\naudience = 'a'\n{keys}\n[tls]");
-        let error = Config::parse(&GOOD.replace("[tls]", &table))
-            .err()
-            .map(|error| error.to_string());
-        let field = error
-            .as_deref()
-            .and_then(|error| error.strip_prefix("identity.oidc.")?.split(' ').next());
-        assert_eq!((field, error.is_some()), (refused, refused.is_some()), "{keys}");
-    }
-}
-
-#[test]
-fn each_further_source_of_credentials_states_its_grant() {
-    let issuer = |name: &str, keys: &str| {
-        format!("[[identity.issuers]]\nissuer = '{name}'\naudience = 'a'\njwks_file = '/k'\n{keys}\n")
-    };
-    let authority = |keys: &str| format!("[[tls.client_authorities]]\nca = '/c'\n{keys}\n");
-    let (all, visitors) = (
-        "[identity.oidc]\nissuer = 'i'\naudience = 'a'\njwks_file = '/k'\n",
-        "roles = ['subject']\ntenants = ['shop']",
-    );
-    for (tables, expected) in [
-        (issuer("i", visitors) + &issuer("j", visitors), ""),
-        (format!("{all}{visitors}"), ""),
-        (
-            format!("{all}{}", issuer("j", visitors)),
-            "the issuer in `[identity.oidc]` may issue every role",
-        ),
-        (
-            format!("{all}{}", issuer("i", visitors)),
-            "identity.issuers[0].issuer is listed twice",
-        ),
-        (
-            issuer("i", "roles = ['dpo']"),
-            "identity.issuers[0].tenants must be set",
-        ),
-        (
-            issuer("i", "roles = []\ntenants = ['*']"),
-            "identity.issuers[0].roles must be set",
-        ),
-        (
-            issuer("i", "roles = ['operator']\ntenants = ['shop']"),
-            "identity.issuers[0].tenants must be \"*\"",
-        ),
-        (
-            issuer("i", &format!("{visitors}\ndefault_tenant = 'other'")),
-            "identity.issuers[0].default_tenant must",
-        ),
-        (
-            issuer("i", &format!("{visitors}\nleeway_seconds = 301")),
-            "identity.issuers[0].leeway_seconds is out",
-        ),
-        (
-            issuer("i", visitors).repeat(17),
-            "identity.issuers must have at most 16",
-        ),
-        (
-            authority(visitors),
-            "the authorities in `tls.ca`, and any below them, may issue every role",
-        ),
-        (
-            authority("roles = ['root']\ntenants = ['*']"),
-            "tls.client_authorities[0].roles must list only",
-        ),
-        (authority("roles = ['dpo']"), "missing field `tenants`"),
-    ] {
-        let outcome = match Config::parse(&format!("{GOOD}\n{tables}")) {
-            Ok(config) => Config {
-                development: false,
-                ..config
-            }
-            .grant_warnings()
-            .concat(),
-            Err(error) => error.to_string(),
-        };
-        assert!(
-            outcome.contains(expected) && outcome.is_empty() == expected.is_empty(),
-            "{tables}: {outcome}"
-        );
-    }
 }
