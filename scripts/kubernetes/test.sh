@@ -9,8 +9,9 @@
 #   test.sh exec COMMAND...   run kubectl, helm, eunoe or bash in the cluster's network
 #   test.sh down              tear down
 #   test.sh list              list the steps
-# EUNOE_BINARIES and EUNOE_VERSION_8_RELEASE name directories with the programs of this checkout and of
-# release 0.1.0. Without them, the programs are built. State and logs are in EUNOE_K8S_DIR (target/kubernetes).
+# EUNOE_BINARIES, EUNOE_RELEASE and EUNOE_VERSION_8_RELEASE name directories with the programs of this checkout,
+# of the last release and of release 0.1.0. Without them, the programs are built. State and logs are in
+# EUNOE_K8S_DIR (target/kubernetes).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . scripts/env.sh
@@ -19,7 +20,6 @@ cd "$(dirname "$0")/../.."
 
 # The last commit whose chart needed certificates from the user.
 old_commit=c971034dd74441638678cd2b8b543e3cfbdb4812
-released_commit=$(cat compat/VERSION_8_RELEASE)
 work=$(realpath -m "${EUNOE_K8S_DIR:-$CARGO_TARGET_DIR/kubernetes}")
 rootfs=$EUNOE_CACHE/debian-12-$(uname -m)
 cluster=scripts/kubernetes/cluster.sh
@@ -88,15 +88,30 @@ load_current_image() {
         "${EUNOE_BINARIES:-$CARGO_TARGET_DIR/debug}" "$work/current" eunoed eunoe eunoe-kubernetes
 }
 
-# Building the old programs is slow, so this runs only if a step needs them.
-load_old_release() { # STEP...
-    local programs
-    [[ $# -eq 0 || " $*" == *" old-"* || " $*" == *" released-"* ]] && [ ! -d "$work/old/source" ] || return 0
-    programs=${EUNOE_VERSION_8_RELEASE:-$(scripts/compat/build-release.sh "$released_commit")}
-    [ -n "${EUNOE_VERSION_8_RELEASE:-}" ] || scripts/compat/build-release.sh "$released_commit" eunoe-kubernetes >/dev/null
-    load_image localhost/eunoe:0.1.0 "$programs" "$work/old/layer" eunoed eunoe eunoe-kubernetes
-    git archive --prefix=released/ "$released_commit" deploy helm | tar -x -C "$work/old"
-    git archive --prefix=source/ "$old_commit" deploy docs/operations | tar -x -C "$work/old"
+# Loads a release's image under its chart's default tag, and unpacks the chart.
+load_release() { # NAME COMMIT [DIRECTORY]
+    local directory=$work/old/$1 programs=${3:-} version
+    [ ! -f "$directory/version" ] || return 0
+    if [ -z "$programs" ]; then
+        programs=$(scripts/compat/build-release.sh "$2")
+        scripts/compat/build-release.sh "$2" eunoe-kubernetes >/dev/null
+    fi
+    mkdir -p "$directory"
+    git archive "$2" deploy helm | tar -x -C "$directory"
+    version=$(sed -n 's/^appVersion: //p' "$directory/helm/eunoe/Chart.yaml")
+    load_image "localhost/eunoe:$version" "$programs" "$directory/layer" eunoed eunoe eunoe-kubernetes
+    echo "$version" >"$directory/version"
+}
+
+# Building the old programs is slow, so this loads only those that a step needs.
+load_old_releases() { # STEP...
+    if [[ $# -eq 0 || " $*" == *" released-"* ]]; then
+        load_release last "$(cat compat/RELEASE)" "${EUNOE_RELEASE:-}"
+    fi
+    if [[ $# -eq 0 || " $*" == *" old-"* ]]; then
+        load_release version-8 "$(cat compat/VERSION_8_RELEASE)" "${EUNOE_VERSION_8_RELEASE:-}"
+        git archive --prefix=source/ "$old_commit" deploy docs/operations | tar -x -C "$work/old"
+    fi
 }
 
 set_up() {
@@ -149,7 +164,7 @@ case ${1:-} in
     down) tear_down ;;
     run)
         install_tools
-        load_old_release "${@:2}"
+        load_old_releases "${@:2}"
         trap '[ ! -f "$work/result" ] || cat "$work/result"' EXIT
         rm -f "$work/result"
         run_steps --stop-at-failure "${@:2}"
@@ -163,7 +178,7 @@ case ${1:-} in
         # Rejects an unknown step before the slow set-up.
         python3 -B tests/kubernetes --list "$@" >/dev/null
         set_up
-        load_old_release "$@"
+        load_old_releases "$@"
         run_steps "$@"
         ;;
 esac

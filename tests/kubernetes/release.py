@@ -49,6 +49,7 @@ class Release:
     values            the values of the last successful install or upgrade
     last_id           the highest node id that was ever planned
     removed           the ids of former members
+    earlier           the version that was installed, if it was not this one
     program           the `eunoe` that the client and the operator use
     client, operator  the paths of their context files
     sent              how many writes were attempted

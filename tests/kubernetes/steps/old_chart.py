@@ -1,4 +1,4 @@
-"""A release that was installed with the chart of c971034 and its own certificates upgrades from the last release."""
+"""A release that was installed with the chart of c971034 and its own certificates upgrades from 0.1.0."""
 
 import re
 
@@ -35,7 +35,7 @@ def documented_preparation(source):
 
 def install(release):
     release.reset()
-    release.state["program"] = str(release.work / "old/layer/usr/local/bin/eunoe")
+    release.state["program"] = str(release.work / "old/version-8/layer/usr/local/bin/eunoe")
     source, directory, namespace = release.work / "old/source", release.directory, release.namespace.name
     script = (
         f'kubectl() {{ command kubectl --namespace {namespace} "$@"; }}\n{documented_preparation(source)}'

@@ -1,4 +1,4 @@
-"""A release that was installed with the chart, programs and default tag of 0.1.0 upgrades with its data."""
+"""A release that was installed with the chart, programs and default tag of an earlier version upgrades with its data."""
 
 from commands import check
 from readiness import check_image, rolling_replacement
@@ -9,23 +9,29 @@ from steps.refusals import check_refused
 from steps.replicas import REPLICAS, await_spread
 
 
-def install(release):
+def install(release, source):
+    """`source` names the directory in which scripts/kubernetes/test.sh has unpacked the earlier version."""
     values = installation.first_values(release)
     del values["image"]["tag"]
-    release.state["program"] = str(release.work / "old/layer/usr/local/bin/eunoe")
-    release.chart = release.work / "old/released/helm/eunoe"
+    directory = release.work / "old" / source
+    release.state["program"] = str(directory / "layer/usr/local/bin/eunoe")
+    release.state["earlier"] = (directory / "version").read_text().strip()
+    release.chart = directory / "helm/eunoe"
     try:
         installation.install_values(release, values)
     finally:
         release.chart = CHART
-    check_image(release, "0.1.0")
+    check_image(release, release.state["earlier"])
 
 
 def upgrade(release):
     """Also turns the replica table on, for which all pods must be replaced first."""
     values = release.values()
-    cached = values | {"image": values["image"] | {"tag": "0.1.0"}}
-    check_refused(release, cached, "the old image", "required-image-version")
+    earlier = release.state["earlier"]
+    cached = values | {"image": values["image"] | {"tag": earlier}}
+    # The first release does not know the option that asks for this check.
+    reason = "required-image-version" if earlier == "0.1.0" else f"but the image has version {earlier}"
+    check_refused(release, cached, "the old image", reason)
     with rolling_replacement(release):
         release.deploy("upgrade", values | REPLICAS)
         release.state["program"] = "eunoe"
