@@ -1,8 +1,10 @@
 //! Properties of the control machine: it is deterministic and idempotent, a rejection changes nothing, and
 //! committed facts are never undone.
 
-use eunoe_core::control::{self, Command, ControlMachine, KeyOutcome, NewKey, NodeState, Reply};
-use eunoe_types::NodeId;
+use eunoe_core::control::{
+    self, Command, ControlMachine, ErasureState, KeyOutcome, NewKey, NodeState, Reply,
+};
+use eunoe_types::{KeyKind, NodeId};
 use proptest::prelude::*;
 
 use super::generate::{NODES, encoded, history};
@@ -10,6 +12,19 @@ use crate::support::{CommandOutput, Rows, run};
 
 fn reply(answer: &CommandOutput) -> Reply {
     Reply::decode(&answer.reply).expect("a reply decodes")
+}
+
+/// Whether a command may confirm a two-person erasure of another key than a tenant's, which no node requests.
+fn confirms_joinable_erasure(rows: &Rows, command: &Command<'_>) -> bool {
+    let Command::RequestErasure(request) = command else {
+        return false;
+    };
+    control::erasure(rows, &request.id)
+        .expect("decodes")
+        .is_some_and(|row| {
+            row.state == ErasureState::Requested
+                && (row.kind, row.target) != (KeyKind::Tenant.tag(), row.tenant)
+        })
 }
 
 proptest! {
@@ -81,6 +96,10 @@ proptest! {
         let mut rows = Rows::default();
         for command in &commands {
             let bytes = encoded(std::slice::from_ref(command));
+            // The row names only the first requester, so the second person's first retry joins the erasure.
+            if confirms_joinable_erasure(&rows, command) {
+                run(&ControlMachine, &mut rows, &bytes, 1);
+            }
             let first = reply(&run(&ControlMachine, &mut rows, &bytes, 1)[0]);
             let mut repeated = rows.clone();
             let again = reply(&run(&ControlMachine, &mut repeated, &bytes, 1)[0]);
