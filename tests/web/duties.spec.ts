@@ -1,11 +1,16 @@
 // A DPO's other work in the console: holds, cancellations, restrictions, breaches and deadlines.
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
 import type { Page } from "@playwright/test";
 
+import { unpack } from "./support/archive.js";
 import { card, downloadAnswer, cardRows, follow, HTML, inDays, inspect, link, openCase, openPerson } from "./support/console.js";
 import { stopReloading } from "./support/console.js";
 import { expect } from "./support/fixtures.js";
 import { test } from "./support/office.js";
 import { button, download } from "./support/people.js";
+import { ROOT } from "./support/stack.js";
 
 const HOLDS = "Holds, earliest review first";
 
@@ -22,6 +27,23 @@ async function erase(page: Page, wait = "Now") {
   await page.getByLabel("Destroy the keys").selectOption(wait);
   await follow(button(page, "Erase this person"));
 }
+
+test("a case offers the tickets of the person's linked visitors", async ({ office, signIn }) => {
+  const shop = await office.tenant("linked");
+  const sample = await readFile(join(ROOT, "data/sample-policy.toml"), "utf8");
+  await writeFile(office.file("linking.toml"), sample.replace('basis = "contract"', "$&\nlinking = true"));
+  await shop.eunoe("policy apply --role dpo", office.file("linking.toml"));
+  await shop.addPerson("anna", "anna@example.org");
+  await shop.addPerson("visitor-17");
+  await shop.eunoe("subject link", "visitor-17", "anna");
+  const page = await signIn(shop.account("dpo", "Dana"));
+  await openCase(page, "anna@example.org");
+  await erase(page, "In a week; I can cancel until then");
+  const ticket = await download(link(page, "Download the ticket"));
+  const linked = unpack((await download(link(page, "Download the visitors' tickets"))).buffer);
+  expect(linked).toEqual({ [`${ticket.name}.1`]: expect.stringContaining(`"reference":"${btoa("visitor-17")}"`) });
+  await inspect(page, "duties-linked-tickets");
+});
 
 test("a hold defers an erasure, which starts when the hold is released", async ({ office, signIn }) => {
   const shop = await office.tenant("held");

@@ -48,6 +48,7 @@ fn page<'a>(visit: &'a Visit, path: &str) -> (&'static Page, Handler<'a>) {
         "/erase" => (&CASE, handler(case::erase::preview(visit))),
         "/confirmation" => (&CASE, handler(case::files::confirmation(visit))),
         "/ticket" => (&CASE, handler(case::files::ticket(visit))),
+        "/linked-tickets" => (&CASE, handler(case::files::linked_tickets(visit))),
         "/erasures" => (&ERASURES, handler(erasures::page(global, query))),
         "/erasure" => (&ERASURES, handler(erasure::page(visit))),
         "/cancel" => (&ERASURES, handler(undo::preview_cancel(visit))),

@@ -27,6 +27,8 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 pub(crate) struct Ticket {
     pub(crate) erasure: String,
     pub(crate) text: String,
+    /// The tickets of the person's linked visitors.
+    pub(crate) linked: Vec<String>,
 }
 
 /// What all requests share.

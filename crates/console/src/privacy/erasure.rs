@@ -66,6 +66,7 @@ pub(super) async fn request(person: &Person<'_>) -> Result<Reply, Problem> {
                     Ticket {
                         erasure: requested.erasure.id,
                         text,
+                        linked: Vec::new(),
                     },
                     TICKET_LIFETIME,
                 );

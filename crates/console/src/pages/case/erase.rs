@@ -97,6 +97,7 @@ pub(crate) async fn request(visit: &Visit) -> Result<Reply, Problem> {
                     Ticket {
                         erasure: requested.erasure.id,
                         text,
+                        linked: requested.linked_tickets,
                     },
                     TICKET_LIFETIME,
                 );

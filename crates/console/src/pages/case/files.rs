@@ -9,7 +9,7 @@ use super::letter;
 use super::state::{State, kept_ticket, named_case, named_subject};
 use crate::problem::{Problem, ask};
 use crate::reply::Reply;
-use crate::visit::Visit;
+use crate::visit::{Ticket, Visit};
 use crate::{download, evidence};
 
 fn export_request(case: &Case, subject: String) -> ExportSubjectRequest {
@@ -34,15 +34,30 @@ pub(crate) async fn export(visit: &Visit) -> Result<Reply, Problem> {
 }
 
 /// The cluster decides who gets the ticket: those who may read its case.
-pub(crate) async fn ticket(visit: &Visit) -> Result<(String, String), Problem> {
+async fn readable_ticket(visit: &Visit) -> Result<Ticket, Problem> {
     let (case, steps) = named_case(visit, &visit.client().await?).await?;
     let ticket = visit
         .console
         .tickets
         .get(&case.id)
         .filter(|ticket| steps.iter().any(|step| step.erasure_id == ticket.erasure));
-    let ticket = ticket.ok_or_else(|| Problem::not_found("the console no longer has this ticket"))?;
+    ticket.ok_or_else(|| Problem::not_found("the console no longer has this ticket"))
+}
+
+pub(crate) async fn ticket(visit: &Visit) -> Result<(String, String), Problem> {
+    let ticket = readable_ticket(visit).await?;
     Ok((format!("{}.eunoe-ticket", ticket.erasure), ticket.text))
+}
+
+/// Returns an archive with the tickets of the person's linked visitors, named as `eunoe subject erase` names them.
+pub(crate) async fn linked_tickets(visit: &Visit) -> Result<Reply, Problem> {
+    let Ticket { erasure, linked, .. } = readable_ticket(visit).await?;
+    let names = (1..).map(|number: u64| format!("{erasure}.eunoe-ticket.{number}"));
+    download::finish(
+        download::empty(),
+        &format!("linked-tickets-{erasure}.zip"),
+        names.zip(linked),
+    )
 }
 
 pub(crate) async fn confirmation(visit: &Visit) -> Result<(String, String), Problem> {

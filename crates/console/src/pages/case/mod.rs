@@ -42,6 +42,10 @@ pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
                     p.soft[!is_waiting].notice[is_waiting].warn[is_waiting] { "Only the ticket shows whom the receipt is about. Give it to the person: the console keeps it for a day, and until it restarts." }
                     p.actions { a.button href={ "ticket?id=" (case.id) } { "Download the ticket" } }
                 }
+                @if ticket.as_ref().is_some_and(|it| !it.linked.is_empty()) {
+                    p.soft { "An import leaves out the person's linked visitors only if it is given their tickets." }
+                    p.actions { a.button href={ "linked-tickets?id=" (case.id) } { "Download the visitors' tickets" } }
+                }
                 @if is_running { (refresh("Update this page automatically", 3)) }
             }
         }
