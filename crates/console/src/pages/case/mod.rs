@@ -43,7 +43,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
                     p.actions { a.button href={ "ticket?id=" (case.id) } { "Download the ticket" } }
                 }
                 @if ticket.as_ref().is_some_and(|it| !it.linked.is_empty()) {
-                    p.soft { "An import leaves out the person's linked visitors only if it is given their tickets." }
+                    p.soft { "To leave out the person's linked visitors, give an import their tickets or their references." }
                     p.actions { a.button href={ "linked-tickets?id=" (case.id) } { "Download the visitors' tickets" } }
                 }
                 @if is_running { (refresh("Update this page automatically", 3)) }
