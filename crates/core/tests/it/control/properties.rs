@@ -97,10 +97,12 @@ proptest! {
         for command in &commands {
             let bytes = encoded(std::slice::from_ref(command));
             // The row names only the first requester, so the second person's first retry joins the erasure.
-            if confirms_joinable_erasure(&rows, command) {
-                run(&ControlMachine, &mut rows, &bytes, 1);
-            }
+            let confirmed = confirms_joinable_erasure(&rows, command)
+                .then(|| reply(&run(&ControlMachine, &mut rows, &bytes, 1)[0]));
             let first = reply(&run(&ControlMachine, &mut rows, &bytes, 1)[0]);
+            if let Some(confirmed) = confirmed {
+                prop_assert_eq!(&first, &confirmed);
+            }
             let mut repeated = rows.clone();
             let again = reply(&run(&ControlMachine, &mut repeated, &bytes, 1)[0]);
             match (command, first, again) {
