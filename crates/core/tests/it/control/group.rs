@@ -7,7 +7,7 @@ use eunoe_core::control::{
     StartEpoch, SwitchEpoch, VerifyEpoch,
 };
 use eunoe_core::placement::Policy;
-use eunoe_types::{BootId, ErasureId, Kid, NodeId, Realm, RequesterMac, TimeMs, VaultClass};
+use eunoe_types::{BootId, ErasureId, KeyKind, Kid, NodeId, Realm, RequesterMac, TimeMs, VaultClass};
 
 use crate::support::signatures::{self, UNSIGNED, signed};
 use crate::support::{Rows, run_from};
@@ -146,6 +146,15 @@ impl Group {
     pub(crate) fn create(&mut self, kid: Kid, parent: Option<Kid>, rows: Vec<NewRow<'_>>) -> KeyOutcome {
         let epoch = control::epoch(&self.rows).expect("decodes");
         self.create_in_epoch(epoch.map_or(0, |row| row.epoch), kid, parent, rows)
+    }
+
+    /// Creates `TENANT` as a key of the kind that tenants have.
+    pub(crate) fn create_tenant(&mut self) {
+        let key = NewKey {
+            kind: KeyKind::Tenant.tag(),
+            ..self.new_key(TENANT, None)
+        };
+        assert_eq!(self.create_key(key), KeyOutcome::Created);
     }
 
     /// Creates a key that was prepared in `epoch`.

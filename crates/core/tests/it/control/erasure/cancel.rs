@@ -1,9 +1,9 @@
 //! Cancellation of erasures.
 
 use eunoe_core::control::{
-    self, Command, ErasureState, KeyOutcome, KeyState, NewKey, Rejection, Reply, RequestErasure, Stage,
+    self, Command, ErasureState, KeyOutcome, KeyState, Rejection, Reply, RequestErasure, Stage,
 };
-use eunoe_types::{ErasureId, KeyKind, Kid, TimeMs, limits};
+use eunoe_types::{ErasureId, Kid, TimeMs, limits};
 
 use crate::control::group::{
     CANCELLED, Group, TENANT, erasure_created, erasure_exists, erasure_id, kid, request, row,
@@ -388,11 +388,7 @@ fn tenant_erasure_can_be_cancelled_despite_a_later_subject_erasure() {
     let children = 2 * limits::EXPAND_KEYS_MAX as u32;
     let mut group = Group::bootstrapped();
     assert_eq!(group.propose(&Command::RaiseVersion(5)), Reply::Done);
-    let key = NewKey {
-        kind: KeyKind::Tenant.tag(),
-        ..group.new_key(TENANT, None)
-    };
-    assert_eq!(group.create_key(key), KeyOutcome::Created);
+    group.create_tenant();
     for child in 0..children {
         group.create(kid(child), Some(TENANT), Vec::new());
     }

@@ -2,11 +2,11 @@
 //! histories reach.
 
 use eunoe_core::control::{
-    self, Command, EpochLeafRow, ErasureState, KeyOutcome, KeyState, NewKey, Page, PageName, Rejection,
-    Reply, RequestErasure, StartEpoch,
+    self, Command, EpochLeafRow, ErasureState, KeyOutcome, KeyState, Page, PageName, Rejection, Reply,
+    RequestErasure, StartEpoch,
 };
 use eunoe_evidence::Grade;
-use eunoe_types::{KeyKind, Kid, NodeId, TimeMs, limits};
+use eunoe_types::{Kid, NodeId, TimeMs, limits};
 
 use crate::control::group::{
     BOOT, Group, PAGE, ROOT, TENANT, among, erasure_created, erasure_exists, erasure_id, kid, process,
@@ -137,11 +137,7 @@ fn two_person_erasure_is_fenced_only_by_the_second_request() {
 #[test]
 fn no_request_changes_a_confirmed_erasure_of_a_tenant() {
     let mut group = Group::bootstrapped();
-    let tenant = NewKey {
-        kind: KeyKind::Tenant.tag(),
-        ..group.new_key(TENANT, None)
-    };
-    assert_eq!(group.create_key(tenant), KeyOutcome::Created);
+    group.create_tenant();
     let newest = Command::RaiseVersion(eunoe_core::CLUSTER_VERSION);
     assert_eq!(group.propose(&newest), Reply::Done);
     let id = erasure_id(1);
