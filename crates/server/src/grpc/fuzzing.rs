@@ -1,6 +1,5 @@
 //! Fuzz targets for requests: protobuf bytes, validated as a service validates them.
 
-use super as grpc;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_proto::{chat, cluster, erasure as erasures};
 use eunoe_types::Role;
@@ -8,6 +7,7 @@ use eunoe_types::fuzzing::{Bytes, Reader, text};
 use prost::Message;
 
 use super::{auth, erasure, input, policy, response};
+use crate::grpc;
 use crate::tls::fuzzing::REALM;
 use crate::tls::{ClientIdentity, TenantScope};
 
