@@ -20,6 +20,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
+        rust: ["1.95"]
         command:
           - make test-all
           # Each run takes the next thousand seeds.
@@ -27,10 +28,14 @@ jobs:
           - make fuzz
           - make compat
           - scripts/tools/deny.sh advisories
+        include:
+          # The rust-version of Cargo.toml.
+          - rust: "1.88"
+            command: make build
     runs-on: ${{ vars.EUNOE_RUNNER || 'ubuntu-24.04' }}
     timeout-minutes: 360
     container:
-      image: rust:1.95-bookworm
+      image: rust:${{ matrix.rust }}-bookworm
       # The slow tests mount file systems and create network namespaces.
       options: --init --privileged
     steps:
