@@ -81,7 +81,7 @@ pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), Fault> {
 }
 
 /// Writes a small file atomically: after a crash it is either complete or absent.
-pub(crate) fn write_atomic(path: &Path, bytes: &[u8]) -> Result<(), Fault> {
+pub fn write_atomic(path: &Path, bytes: &[u8]) -> Result<(), Fault> {
     let temp_path = path.with_extension("tmp");
     let written = File::create(&temp_path).and_then(|mut file| {
         file.write_all(bytes)?;

@@ -27,6 +27,7 @@ mod state_engine;
 mod test_support;
 mod volume;
 
+pub use disk::write_atomic;
 pub use log_engine::{Completion, Deferral, GroupLog, LogEngine, LogRecord};
 pub use mem::{MemLog, MemState, MemStates};
 #[cfg(feature = "rocks")]

@@ -7,6 +7,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use eunoe_types::Fault;
+
 /// The file in the data directory. It has the backup directory, a line feed and the mount point.
 pub(super) const VOLUME_FILE: &str = "backup-volume";
 
@@ -38,14 +40,12 @@ impl Volume {
     }
 
     /// Records the directory's mount point. Call it when the directory has the cluster's last export.
-    pub(super) fn remember(&self) -> io::Result<()> {
-        let current = mount_point(&self.directory)?;
+    pub(super) fn remember(&self) -> Result<(), Fault> {
+        let current =
+            mount_point(&self.directory).map_err(|error| Fault::io("find the mount point", error))?;
         if self.remembered().as_ref() != Some(&current) {
-            fs::write(
-                &self.file,
-                [&self.prefix(), current.as_os_str().as_bytes()].concat(),
-            )?;
-            fs::File::open(&self.file)?.sync_all()?;
+            let content = [&self.prefix(), current.as_os_str().as_bytes()].concat();
+            eunoe_store::write_atomic(&self.file, &content)?;
         }
         Ok(())
     }
@@ -80,5 +80,19 @@ mod tests {
         assert_eq!(volume.unmounted(), Some(volume.directory.clone()));
         volume.remember().unwrap();
         assert_eq!(volume.unmounted(), None);
+    }
+
+    #[test]
+    fn a_new_mount_point_does_not_overwrite_the_recorded_one_in_place() {
+        let dir = tempfile::tempdir().unwrap();
+        let volume = Volume {
+            file: dir.path().join(VOLUME_FILE),
+            directory: "/proc/self".into(),
+        };
+        fs::write(&volume.file, "/proc/self\n/former").unwrap();
+        let former = fs::File::open(&volume.file).unwrap();
+        volume.remember().unwrap();
+        assert_eq!(volume.remembered(), Some("/proc".into()));
+        assert_eq!(io::read_to_string(former).unwrap(), "/proc/self\n/former");
     }
 }
