@@ -255,9 +255,9 @@ impl Round {
                 break;
             };
             let key = control::key_state(view, &target)?;
+            // What a hold or a restriction keeps, or may have kept before a restore, is not overdue.
             let is_in_use = key.is_some_and(|key| key.state == KeyState::Active)
-                // What a hold or a restriction keeps, or may have kept before a restore, is not overdue.
-&& !self.kept.contains_key(&target)
+                && !self.kept.contains_key(&target)
                 && !control::is_pinned(view, &target)?
                 && control::unconfirmed_since(view, &tenant)?.is_none();
             if is_in_use {
