@@ -19,6 +19,8 @@ use crate::replicas::until_settled;
 
 /// Initial free space: enough for some tables, but not for a log segment.
 const FREE_BYTES: u64 = 1 << 20;
+/// How often a full disk loses the space that a purge or a deleted replica has freed.
+const REFILL_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval between round-trip measurements.
 const PROBE_INTERVAL: Duration = Duration::from_millis(50);
 /// Delay between attempts at an operation that may be refused temporarily.
@@ -181,8 +183,12 @@ impl Soak {
     async fn fill_disk(&mut self, load: &Progress) {
         self.disk.leave_free(FREE_BYTES);
         let process = self.cluster.process(DISK).clone();
-        load.advance_until("a node whose disk is full stops", async || process.is_gone())
-            .await;
+        load.advance_until("a node whose disk is full stops", async || {
+            tokio::time::sleep(REFILL_INTERVAL).await;
+            self.disk.leave_free(0);
+            process.is_gone()
+        })
+        .await;
         self.disk.make_space();
         self.cluster.restart(&[DISK]).await;
     }
