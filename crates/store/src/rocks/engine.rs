@@ -12,14 +12,14 @@ use rocksdb::{
     WriteOptions, properties,
 };
 
-use super::fault;
 use super::seek_bounds::SeekBounds;
+use super::{RocksOptions, fault};
 use crate::rows::{self, APPLIED_KEY, ScanBudget};
 use crate::{StateEngine, disk};
 
-/// Limit on the open files of a read-only database. Without it RocksDB would open and inspect every file
-/// before the first read.
-const READ_ONLY_FILES: i32 = 64;
+/// Limit on the open files of a checkpoint. Without it RocksDB would open and inspect every file before the
+/// first read.
+const CHECKPOINT_FILES: i32 = 64;
 /// Maximum overhead of a row in a write batch: a tag and two lengths.
 const RECORD_BYTES_MAX: usize = 11;
 /// Fixed overhead of a write batch, including space for the applied-position row.
@@ -220,7 +220,7 @@ impl StateEngine for RocksState {
         self.check_background()?;
         // RocksDB flushes first. A concurrent commit is included completely or not at all.
         let created = Checkpoint::new(&self.db).and_then(|checkpoint| checkpoint.create_checkpoint(into));
-        let applied = created.and_then(|()| read_only(into)?.get(APPLIED_KEY));
+        let applied = created.and_then(|()| applied_in(into));
         let applied = applied.map_err(|error| fault("checkpoint", self.group, &error))?;
         Ok(applied.unwrap_or_default())
     }
@@ -281,19 +281,19 @@ impl StateEngine for RocksState {
     }
 }
 
-/// Opens a database without writing anything to it, not even a record of the open.
-fn read_only(path: &Path) -> Result<DB, rocksdb::Error> {
+/// Reads a checkpoint's applied position without writing anything to it, not even a record of the open.
+fn applied_in(checkpoint: &Path) -> Result<Option<Vec<u8>>, rocksdb::Error> {
     let mut options = Options::default();
     options.set_paranoid_checks(true);
-    options.set_max_open_files(READ_ONLY_FILES);
-    DB::open_for_read_only(&options, path, false)
+    options.set_max_open_files(CHECKPOINT_FILES);
+    DB::open_for_read_only(&options, checkpoint, false)?.get(APPLIED_KEY)
 }
 
 /// Checks a database without writing. Reads every row to verify all block checksums, then checks the
 /// invariants. Returns the number of rows and the violated invariants, once for each offending row.
 pub(crate) fn check(group: GroupId, path: &Path) -> Result<(u64, Vec<Invariant>), Fault> {
     let as_fault = |error: rocksdb::Error| fault("check", group, &error);
-    let db = read_only(path).map_err(as_fault)?;
+    let db = DB::open_for_read_only(&RocksOptions::for_check()?, path, false).map_err(as_fault)?;
     let mut read = ReadOptions::default();
     read.fill_cache(false);
     read.set_verify_checksums(true);

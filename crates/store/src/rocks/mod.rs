@@ -30,3 +30,6 @@ fn fault(action: &str, group: GroupId, error: &rocksdb::Error) -> Fault {
 #[cfg(test)]
 #[path = "rocks_test.rs"]
 mod tests;
+
+#[cfg(test)]
+mod check_test;

@@ -70,6 +70,18 @@ impl RocksOptions {
         Ok(options)
     }
 
+    /// Builds the options for checking one database offline. Each row needs several lookups, so it gets the block
+    /// cache and the open files of a small node.
+    pub(super) fn for_check() -> Result<Options, Fault> {
+        let limits = Self {
+            groups: 1,
+            ..Self::default()
+        };
+        let mut options = limits.build(&limits.cache())?;
+        options.create_if_missing(false);
+        Ok(options)
+    }
+
     /// Starts the flush and compaction threads for all databases of this process, with the priority of the calling
     /// thread. Otherwise they inherit the priority of the thread that opens the first database.
     pub fn start_background_threads(&self) -> Result<(), Fault> {

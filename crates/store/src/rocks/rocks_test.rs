@@ -257,7 +257,9 @@ fn fsck_finds_a_flipped_byte_in_a_table() {
         let found = fsck::check_states(&storage.dir()).unwrap();
         found.iter().map(|finding| finding.condition).collect()
     };
+    let before = files(&storage.dir());
     assert_eq!(conditions(), [Condition::Sound]);
+    assert!(files(&storage.dir()) == before, "the check changed a file");
     let state = storage.dir().join("group-1").join(STATE_DIR);
     let tables = disk::list(&state).unwrap();
     let table = tables
