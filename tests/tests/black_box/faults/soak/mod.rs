@@ -38,7 +38,8 @@ const DISK: u64 = 3;
 /// Each data group is on three of them.
 const NODES: u64 = 5;
 /// A small log is purged past the position of a node that is down. A reserve would keep writes from filling a disk.
-const LIMITS: &str = "snapshot_log_bytes = 1048576\ndisk_reserve_bytes = 0";
+/// The limit on memory assumes this block cache, which would otherwise depend on the machine.
+const LIMITS: &str = "snapshot_log_bytes = 1048576\ndisk_reserve_bytes = 0\nblock_cache_bytes = 268435456";
 /// Short, so that most faults hit a backup.
 const BACKUP_INTERVAL_S: u64 = 10;
 /// Number of acknowledged messages that count as evidence of recovery.
