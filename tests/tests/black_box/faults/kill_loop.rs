@@ -9,6 +9,7 @@ use eunoe_client::Client;
 use eunoe_tests::cluster::Cluster;
 use eunoe_tests::random::Random;
 use eunoe_tests::wait::until_true;
+use futures::future::join_all;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -174,10 +175,11 @@ async fn read_fenced(
 /// Stops the nodes and runs `fsck` on each.
 pub(crate) async fn assert_files_intact(cluster: &Cluster) {
     cluster.stop().await;
-    for node in cluster.nodes() {
+    let checks = cluster.nodes().into_iter().map(async |node| {
         let (sound, findings) = cluster.fsck(node).await;
         assert!(sound, "fsck found damage on node {node}: {findings}");
-    }
+    });
+    join_all(checks).await;
 }
 
 /// Kills and restarts one or two nodes, sometimes letting the others make progress in between. Returns the
