@@ -53,6 +53,9 @@ pub(crate) struct MockTransport {
     pub(crate) call: Option<Box<dyn Fn(NodeId) -> Answer<Bytes> + Send + Sync>>,
     /// The responses of a single append stream, which first consumes one request.
     pub(crate) answers: Mutex<Option<mpsc::UnboundedReceiver<Bytes>>>,
+    /// Whether a task takes that stream's other requests until they end, even without a reader of its responses.
+    /// HTTP/2 does so.
+    pub(crate) sends_in_background: bool,
 }
 
 impl PeerTransport for MockTransport {
@@ -73,8 +76,12 @@ impl PeerTransport for MockTransport {
         let Some(answers) = self.answers.lock().unwrap().take() else {
             return ready(Err(TransportError::Unreachable)).boxed();
         };
+        let sends_in_background = self.sends_in_background;
         async move {
             let _request = requests.next().await;
+            if sends_in_background {
+                tokio::spawn(std::mem::replace(&mut requests, stream::empty().boxed()).count());
+            }
             let answers = stream::unfold((answers, requests), async |(mut answers, requests)| {
                 Some((Ok(answers.recv().await?), (answers, requests)))
             });

@@ -134,7 +134,7 @@ pub trait PeerTransport: Send + Sync + 'static {
     ///
     /// The highest group id stands for all groups. Admit a peer to it only if it may join every group.
     ///
-    /// The caller drops it if it makes no progress. Dropping it must close the connection's stream.
+    /// The caller drops it if it makes no progress, and ends `requests`. That must close the connection's stream.
     fn open_append_stream(
         &self,
         to: Target,

@@ -4,6 +4,7 @@
 //! oldest request is not answered in time, so that an unresponsive peer cannot block replication or log purges
 //! indefinitely.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use futures::stream::{self, BoxStream, Stream, StreamExt};
 use openraft::errors::{NetworkError, RPCError};
 use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
 use openraft::{OptionalSend, RPCTypes};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, oneshot};
 
 use super::Peer;
 use super::in_flight::InFlight;
@@ -72,13 +73,19 @@ async fn open_own(
     in_flight: Arc<InFlight>,
 ) -> Result<Answers, TransportError> {
     let permits = Arc::new(Semaphore::new(IN_FLIGHT_MAX));
-    // The end of this stream drops `input`, which openraft waits for.
-    let state = (input, Arc::clone(&permits), in_flight);
-    let requests = stream::unfold(state, async |(mut input, permits, in_flight)| {
+    let admitted = stream::unfold((input, Arc::clone(&permits)), async |(mut input, permits)| {
         let request = input.next().await?;
         permits.acquire().await.ok()?.forget();
+        Some((request, (input, permits)))
+    });
+    // A transport may keep waiting for requests after the responses are dropped, so that must end this stream. Its end
+    // drops `input`, which openraft waits for, and which keeps the log open.
+    let (reading, abandoned) = oneshot::channel::<Infallible>();
+    let state = (admitted.take_until(abandoned).boxed(), in_flight);
+    let requests = stream::unfold(state, async |(mut admitted, in_flight)| {
+        let request = admitted.next().await?;
         in_flight.sent();
-        Some((encode_append(&request), (input, permits, in_flight)))
+        Some((encode_append(&request), (admitted, in_flight)))
     });
     let opening = peer.transport.open_append_stream(
         peer.target.clone(),
@@ -86,7 +93,11 @@ async fn open_own(
         requests.boxed(),
         peer.append_timeout,
     );
-    Ok(opening.await?.inspect(move |_| permits.add_permits(1)).boxed())
+    let answers = opening.await?.inspect(move |_| {
+        let _owned_by_the_responses = &reading;
+        permits.add_permits(1);
+    });
+    Ok(answers.boxed())
 }
 
 fn results<'a>(

@@ -8,17 +8,13 @@ use super::*;
 use crate::codec::encode_append_result;
 use crate::peers_test::MockTransport;
 use crate::types::{LeaderId, LogId};
+use crate::usage::usage_token;
 use crate::{Blocking, Channel, Leadership, Members, Node, Target};
 
 const TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// Returns the result that the leader, node 1, gets for a response that waited while the leader was paused
-/// for `delay`. The response comes from node 2, a learner, and ends the stream. Node 3 is a voter.
-async fn result_after(
-    delay: Duration,
-    result: impl Into<Option<StreamAppendResult<TypeConfig>>>,
-) -> Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>> {
-    let (answer, answers) = mpsc::unbounded_channel();
+/// Returns the client of the leader, node 1, for node 2, a learner. Node 3 is a voter.
+fn peer(transport: MockTransport) -> Peer {
     let leadership = Leadership {
         members: Members {
             voters: vec![NodeId(1), NodeId(3)],
@@ -26,12 +22,9 @@ async fn result_after(
         },
         ..Leadership::default()
     };
-    let transport = Arc::new(MockTransport {
-        answers: std::sync::Mutex::new(Some(answers)),
-        ..MockTransport::default()
-    });
+    let transport = Arc::new(transport);
     let links = crate::network::Links::new(transport.clone(), TIMEOUT);
-    let peer = Peer {
+    Peer {
         group: GroupId(1),
         node: NodeId(1),
         target: Target {
@@ -50,14 +43,30 @@ async fn result_after(
             links.demands(),
         ),
         links,
-    };
-    let request = AppendEntriesRequest {
+    }
+}
+
+fn request() -> Request {
+    AppendEntriesRequest {
         vote: Vote::new_committed(1, 1),
         prev_log_id: Some(last()),
         entries: Vec::new(),
         leader_commit: None,
-    };
-    let requests = stream::iter([request]).chain(stream::pending());
+    }
+}
+
+/// Returns the result that the leader gets for a response that waited while the leader was paused for `delay`.
+/// The response ends the stream.
+async fn result_after(
+    delay: Duration,
+    result: impl Into<Option<StreamAppendResult<TypeConfig>>>,
+) -> Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>> {
+    let (answer, answers) = mpsc::unbounded_channel();
+    let peer = peer(MockTransport {
+        answers: std::sync::Mutex::new(Some(answers)),
+        ..MockTransport::default()
+    });
+    let requests = stream::iter([request()]).chain(stream::pending());
     let mut results = open(&peer, requests).await.expect("the peer is reachable");
     if let Some(result) = result.into() {
         answer.send(encode_append_result(&result)).unwrap();
@@ -101,4 +110,25 @@ async fn a_higher_vote_names_a_leader_only_if_that_is_a_voter() {
 #[tokio::test(start_paused = true)]
 async fn a_stream_that_ends_without_a_response_has_failed() {
     assert!(result_after(Duration::ZERO, None).await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_abandoned_stream_releases_the_log() {
+    // It waits for the next request, or for a response that admits one.
+    for ready in [1, IN_FLIGHT_MAX + 1] {
+        let (_answer, answers) = mpsc::unbounded_channel();
+        let peer = peer(MockTransport {
+            answers: std::sync::Mutex::new(Some(answers)),
+            sends_in_background: true,
+            ..MockTransport::default()
+        });
+        // openraft's requests own a reader of the log.
+        let (token, users) = usage_token();
+        let requests = stream::repeat_with(request).take(ready).chain(stream::pending());
+        let requests = requests.inspect(move |_| drop(token.clone()));
+        let mut results = open(&peer, requests).await.expect("the peer is reachable");
+        assert!(matches!(results.next().await, Some(Err(RPCError::Timeout(_)))));
+        drop(results);
+        assert!(users.wait(TIMEOUT).await, "{ready} requests were ready");
+    }
 }
