@@ -3,15 +3,14 @@
 use std::fs;
 
 use eunoe_core::data::{
-    Append, CreateConversation, DataMachine, KeySetRef, NewParticipant, Operation, ParticipantKind,
-    ParticipantRef, Profile, Section, encode_command, encode_operation,
+    Append, CreateConversation, KeySetRef, NewParticipant, Operation, ParticipantKind, ParticipantRef,
+    Profile, Section,
 };
-use eunoe_core::{Machine as _, Txn};
 use eunoe_types::{
-    ConversationId, Day, GroupId, KeyKind, KeyRef, KeyRefs, Kid, LogPosition, MessageId, RetentionClass,
-    TimeMs,
+    ConversationId, Day, GroupId, KeyKind, KeyRef, KeyRefs, Kid, MessageId, RetentionClass, TimeMs,
 };
 
+use super::tests::changes_of;
 use super::{RocksOptions, RocksState, RocksStates};
 use crate::fsck::{self, Condition};
 use crate::{StateEngine as _, StateFactory as _, disk};
@@ -25,13 +24,7 @@ const COMMANDS_PER_TABLE: u32 = 40;
 const TABLES: u32 = 15;
 
 fn apply(engine: &RocksState, operations: impl Iterator<Item = Operation<'static>>) {
-    let operations = Vec::from_iter(operations.map(|operation| encode_operation(&operation)));
-    let command = encode_command(operations.iter().map(Vec::as_slice));
-    let view = engine.view();
-    let mut txn = Txn::new(&view);
-    let at = LogPosition { term: 1, index: 1 };
-    DataMachine.apply(&mut txn, at, &command).unwrap();
-    engine.commit(txn.into_changes(), b"1").unwrap();
+    engine.commit(changes_of(engine, operations), b"1").unwrap();
 }
 
 fn create() -> Operation<'static> {

@@ -306,10 +306,19 @@ fn a_conversation(engine: &RocksState) -> Changes {
         sealed: &[5; 200],
         participants: Vec::new(),
     });
+    changes_of(engine, [create].into_iter())
+}
+
+/// Returns the rows that the data state machine writes for one command.
+pub(super) fn changes_of(
+    engine: &RocksState,
+    operations: impl Iterator<Item = Operation<'static>>,
+) -> Changes {
     let at = LogPosition { term: 1, index: 1 };
     let view = engine.view();
     let mut txn = Txn::new(&view);
-    let command = encode_command([encode_operation(&create).as_slice()].into_iter());
+    let operations = Vec::from_iter(operations.map(|operation| encode_operation(&operation)));
+    let command = encode_command(operations.iter().map(Vec::as_slice));
     DataMachine.apply(&mut txn, at, &command).unwrap();
     txn.into_changes()
 }
