@@ -1,4 +1,4 @@
-# docker build -f deploy/docker/Dockerfile -t eunoe:0.3.0 .
+# docker build -f deploy/docker/Dockerfile -t eunoe:0.4.0 .
 # `--target prebuilt` copies the three programs from target/release instead of building them.
 ARG BUILD_IMAGE=rust:1.95-bookworm
 ARG RUNTIME_IMAGE=debian:bookworm-slim

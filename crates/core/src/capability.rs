@@ -7,7 +7,7 @@ use crate::StateView;
 use crate::control::cluster_version;
 
 /// The latest cluster version that this release supports.
-pub const CLUSTER_VERSION: u32 = 17;
+pub const CLUSTER_VERSION: u32 = 18;
 
 macro_rules! capabilities {
     ($($version:literal { $($(#[$doc:meta])* $name:ident,)* })*) => {

@@ -87,9 +87,13 @@ pub(super) async fn assert_cli_works_with_new_nodes(release: Release) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make compat"]
 async fn the_released_cli_reads_threads_and_reacts_in_them() {
+    assert_cli_reads_threads(BASELINE).await;
+}
+
+pub(super) async fn assert_cli_reads_threads(release: Release) {
     let cluster = Cluster::start().await;
     until_upgraded(&cluster).await;
-    let [old, new] = Cli::both(BASELINE, &cluster);
+    let [old, new] = Cli::both(release, &cluster);
     new.run("conversation create --ref t --visitor anna").await;
     let root = new.run("append --ref t --from visitor --text question").await;
     let root = root[0]["message_id"].as_str().unwrap();
@@ -113,28 +117,6 @@ async fn the_released_cli_reads_threads_and_reacts_in_them() {
             r#"{"name":"vote","value":"up"}"#
         );
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make compat"]
-async fn no_reply_is_sent_to_the_released_nodes() {
-    if BASELINE.is_this_build() {
-        return;
-    }
-    let cluster = Cluster::start_with(Setup {
-        nodes: 1,
-        eunoed: BASELINE.program("eunoed"),
-        ..Setup::default()
-    })
-    .await;
-    let [_, new] = Cli::both(BASELINE, &cluster);
-    new.run("conversation create --ref t --visitor anna").await;
-    let root = new.run("append --ref t --from visitor --text question").await;
-    for line in ["append --from visitor --text more --parent", "read --thread"] {
-        let line = format!("{line} {} --ref t", root[0]["message_id"].as_str().unwrap());
-        new.assert_refused(&line, "UPGRADE_UNDER_WAY").await;
-    }
-    assert_eq!(new.run("read --ref t --roots").await.len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

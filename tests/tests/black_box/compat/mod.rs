@@ -10,6 +10,8 @@ mod oldest;
 mod records;
 mod requests;
 mod shop;
+mod threads_and_events;
+mod version_16;
 mod version_7;
 mod version_8;
 
@@ -32,6 +34,11 @@ struct Release {
 /// The release in `compat/RELEASE`.
 const BASELINE: Release = Release {
     variable: "EUNOE_RELEASE",
+    version: 17,
+};
+/// The release in `compat/VERSION_16_RELEASE`.
+const VERSION_16: Release = Release {
+    variable: "EUNOE_VERSION_16_RELEASE",
     version: 16,
 };
 /// The release in `compat/VERSION_8_RELEASE`.

@@ -1,11 +1,9 @@
-//! What 0.2.0 stores to answer requests stays whole, in groups that it has split.
+//! What a release stores to answer requests stays whole, in groups that it has split.
 
 use std::fs;
 
-use serde_json::Value;
-
 use super::data::ReleasedData;
-use super::{BASELINE, Cli, shop};
+use super::{BASELINE, Cli, Release, shop};
 use crate::replicas::{operate, until_settled};
 
 const OPTIONS: &str = "\n[expiry]\nidle_days = 30\n\n[tokens]\npurposes = [\"support\"]\n";
@@ -34,17 +32,8 @@ const READS: [(&str, &str); 7] = [
     ("tenant list", "shop"),
 ];
 
-async fn read(cli: &Cli) -> shop::Printed {
-    let printed = shop::run_all(cli, &READS.map(|(line, _)| line)).await;
-    for (line, text) in READS {
-        let output = Value::from(printed[line].clone()).to_string();
-        assert!(output.contains(text), "{line}: {output}");
-    }
-    printed
-}
-
 async fn assert_whole_and_masking(cli: &Cli, expected: &shop::Printed) {
-    assert_eq!(read(cli).await, *expected);
+    assert_eq!(shop::run_expecting(cli, &READS).await, *expected);
     cli.run(APPEND_CARD).await;
     assert_eq!(cli.run("read --ref anna").await[1]["text"], MASKED);
 }
@@ -52,9 +41,13 @@ async fn assert_whole_and_masking(cli: &Cli, expected: &shop::Printed) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make compat"]
 async fn released_requests_and_split_groups_open_from_directories_and_from_a_backup() {
-    let mut data = ReleasedData::start(BASELINE).await;
-    BASELINE.until_upgraded(&data.cluster).await;
-    let old = Cli::new(BASELINE.program("eunoe"), &data.cluster).with("--tenant shop");
+    assert_requests_and_split_groups_open(BASELINE).await;
+}
+
+pub(super) async fn assert_requests_and_split_groups_open(release: Release) {
+    let mut data = ReleasedData::start(release).await;
+    release.until_upgraded(&data.cluster).await;
+    let old = Cli::new(release.program("eunoe"), &data.cluster).with("--tenant shop");
     let policy = shop::POLICY.replace(
         "attributes =",
         "masking = true\nidentifying = [\"email\"]\nattributes =",
@@ -67,7 +60,7 @@ async fn released_requests_and_split_groups_open_from_directories_and_from_a_bac
     operate(&data.cluster, &format!("split-groups {count}")).await;
     until_settled(&data.cluster, |groups| groups.len() == count).await;
     data.write().await;
-    let expected = read(&old).await;
+    let expected = shop::run_expecting(&old, &READS).await;
     data.stop_and_copy().await;
 
     data.open_directories(&[1, 2, 3]).await;

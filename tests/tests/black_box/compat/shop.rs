@@ -165,3 +165,13 @@ pub(super) async fn run_all(cli: &Cli, lines: &[&'static str]) -> Printed {
     }
     printed
 }
+
+/// Like [`run_all`], with a text that each command line must print.
+pub(super) async fn run_expecting(cli: &Cli, lines: &[(&'static str, &str)]) -> Printed {
+    let printed = run_all(cli, &Vec::from_iter(lines.iter().map(|(line, _)| *line))).await;
+    for (line, text) in lines {
+        let output = Value::from(printed[line].clone()).to_string();
+        assert!(output.contains(text), "{line}: {output}");
+    }
+    printed
+}
