@@ -127,13 +127,17 @@ async fn a_volume_that_returns_with_outdated_key_trees_gets_the_current_ones() {
     copy_dir(&sets, &sets.with_extension("away"));
     let erasure = erase(&client, subject("anna", true)).await;
     until_full_grade(&client, &erasure.id).await;
+    let epoch = world.cluster.status_of(1).await.epoch;
     // A running node would look again only after a minute.
     world.cluster.stop().await;
     fs::remove_dir_all(&sets).unwrap();
     fs::rename(sets.with_extension("away"), &sets).unwrap();
     world.cluster.start_again().await;
-    until_true("the key trees are exported again", async || {
-        world.cluster.log(1).contains("so they are exported again")
+    // Either the node notices the outdated trees, or a re-key after the restart exports newer ones first.
+    let operator = world.cluster.operator_of(1).await;
+    until_true("the volume has key trees from after the erasure", async || {
+        let sets = operator.cluster().backups().await.unwrap().sets;
+        sets.iter().any(|set| set.complete && set.epoch >= epoch)
     })
     .await;
     let drilled = world.operate(&["drill", "restore"]).await;
