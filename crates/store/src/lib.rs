@@ -15,6 +15,7 @@ pub mod fsck;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 mod log_engine;
+mod log_stats;
 pub mod mem;
 #[cfg(feature = "rocks")]
 pub mod rocks;
@@ -29,10 +30,11 @@ mod volume;
 
 pub use disk::write_atomic;
 pub use log_engine::{Completion, Deferral, GroupLog, LogEngine, LogRecord};
+pub use log_stats::LogStats;
 pub use mem::{MemLog, MemState, MemStates};
 #[cfg(feature = "rocks")]
 pub use rocks::{RocksOptions, RocksState, RocksStates};
-pub use segment::{LogStats, SegmentLog, SegmentLogOptions, has_log};
+pub use segment::{SegmentLog, SegmentLogOptions, has_log};
 pub use snapshot::{Incoming, Snapshot, SnapshotError};
 pub use state_engine::{StateEngine, StateFactory};
 pub use volume::Volume;

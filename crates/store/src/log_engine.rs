@@ -3,6 +3,8 @@
 use bytes::Bytes;
 use eunoe_types::{Fault, GroupId};
 
+use crate::LogStats;
+
 /// One entry of a group's log: its index and its encoded content.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogRecord {
@@ -99,4 +101,9 @@ pub trait LogEngine: Send + Sync + 'static {
     /// Returns the group whose oldest record prevents the oldest log file from being freed, if there is more
     /// than one file.
     fn pinning_group(&self) -> Option<GroupId>;
+
+    /// Returns the counters of the log's files. They are zero for a log without files.
+    fn stats(&self) -> LogStats {
+        LogStats::default()
+    }
 }

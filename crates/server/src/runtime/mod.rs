@@ -30,9 +30,10 @@ use eunoe_core::data::DataMachine;
 use eunoe_node::membership::{admission, drain};
 use eunoe_node::node::{DISK_HUNG, DISK_STALL_MAX, FirstRunMarker, Node, NodeComponents};
 use eunoe_raft::{Blocking, RaftConfig};
-use eunoe_store::{RocksStates, SegmentLog};
+use eunoe_store::{LogEngine, RocksStates, SegmentLog};
 use eunoe_types::Fault;
 use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
@@ -85,6 +86,25 @@ pub async fn run(config: Config) -> Result<(), NodeError> {
     ended
 }
 
+/// Starts a node that has other disks and links than those of `eunoed`, such as a simulated one, and serves its
+/// clients until it fails. It has no listener for peers or probes, and handles no signals.
+// The future is boxed so that it is compiled here, and not again in each caller.
+pub fn serve_clients(core: Node, log: Arc<dyn LogEngine>) -> BoxFuture<'static, Result<(), NodeError>> {
+    Box::pin(async move {
+        let network = NetworkStack::open(&core.shared.config)?;
+        let transparency_log = Arc::new(TransparencyLog::new(Arc::clone(&core.shared))?);
+        core.start().await?;
+        services::clients(
+            &core,
+            &network,
+            &log,
+            &transparency_log,
+            &CancellationToken::new(),
+        )
+        .await
+    })
+}
+
 /// Renewal hooks send SIGHUP to make a server reload its certificates, which a node does by itself.
 fn outlive_hangups() -> Result<(), NodeError> {
     let mut hangup = signal(SignalKind::hangup()).map_err(signal_fault)?;
@@ -105,9 +125,10 @@ fn watch_disk(log: SegmentLog) -> Result<Watchdog, Fault> {
     Watchdog::start(DISK_CHECK_INTERVAL, is_hung, || kill_itself(DISK_HUNG.to_owned()))
 }
 
-fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<SegmentLog, RocksStates> {
-    let (limits, switches) = (&config.limits, TestSwitches::read(config.development));
-    let raft = RaftConfig {
+/// The Raft settings of a node with this configuration.
+pub fn raft_config(config: &Config) -> RaftConfig {
+    let limits = &config.limits;
+    RaftConfig {
         proposals_in_flight_max: limits.proposals_in_flight,
         snapshot_log_bytes: limits.snapshot_log_bytes,
         log_tail_bytes: (limits.snapshot_log_bytes / 4).max(1 << 20),
@@ -115,7 +136,12 @@ fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<S
         cached_rows: 2 * limits.cached_conversations,
         initial_groups: config.data_groups,
         ..RaftConfig::default()
-    };
+    }
+}
+
+fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<SegmentLog, RocksStates> {
+    let switches = TestSwitches::read(config.development);
+    let raft = raft_config(&config);
     let (identity, material) = (config.clone(), network.material.clone());
     let (described, scrub_file) = (material.clone(), Some(config.data_dir.join(SCRUB_FILE)));
     NodeComponents {
@@ -151,9 +177,16 @@ async fn serve(core: &Node, network: &NetworkStack, log: &SegmentLog) -> Result<
     let peer_service = services::peers(core, network, &stop_peers).await?;
     shared.spawn(removed::watch(Arc::clone(shared)));
 
+    let lifecycle = lifecycle(
+        core,
+        network,
+        Arc::new(log.clone()),
+        &transparency_log,
+        &stop_clients,
+    );
     let end = tokio::select! {
         biased;
-        end = lifecycle(core, network, (log, &transparency_log), &stop_clients) => end.unwrap_or_else(ExitReason::Faulted),
+        end = lifecycle => end.unwrap_or_else(ExitReason::Faulted),
         error = core.faulted() => ExitReason::Faulted(error),
         ended = peer_service => ExitReason::Faulted(ended.err().unwrap_or(NodeError::Panicked)),
         ended = admin => ExitReason::Faulted(ended.err().unwrap_or(NodeError::Panicked)),
@@ -217,7 +250,8 @@ fn kill_itself(why: String) {
 async fn lifecycle(
     core: &Node,
     network: &NetworkStack,
-    logs: (&SegmentLog, &Arc<TransparencyLog>),
+    log: Arc<dyn LogEngine>,
+    transparency_log: &Arc<TransparencyLog>,
     stop_clients: &CancellationToken,
 ) -> Result<ExitReason, NodeError> {
     let shared = &core.shared;
@@ -235,7 +269,7 @@ async fn lifecycle(
         core.start().await?;
         match shared.config.recovery {
             true => services::recovery_holder(core).await,
-            false => services::clients(core, network, logs, stop_clients).await,
+            false => services::clients(core, network, &log, transparency_log, stop_clients).await,
         }
     };
     tokio::pin!(serving);
@@ -268,7 +302,7 @@ fn signal_fault(error: std::io::Error) -> NodeError {
 fn cluster_context(
     core: &Node,
     people: &Arc<PolicyGate>,
-    log: &SegmentLog,
+    log: &Arc<dyn LogEngine>,
     backups: Option<Arc<Backups>>,
 ) -> Result<ClusterContext, NodeError> {
     let shared = &core.shared;
@@ -289,7 +323,7 @@ fn cluster_context(
             let shared = Arc::clone(&for_approval);
             async move { admission::approve_certificate(&shared, &certificate).await }.boxed()
         }),
-        log: log.clone(),
+        log: Arc::clone(log),
         faults: shared.faults.clone(),
         rollbacks: Arc::clone(&core.rollbacks),
         backups,

@@ -32,7 +32,7 @@ use eunoe_proto::rights::case_service_server::CaseServiceServer;
 use eunoe_proto::rights::consent_service_server::ConsentServiceServer;
 use eunoe_proto::rights::hold_service_server::HoldServiceServer;
 use eunoe_proto::rights::subject_service_server::SubjectServiceServer;
-use eunoe_store::SegmentLog;
+use eunoe_store::LogEngine;
 use futures::future::{BoxFuture, FutureExt};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -150,18 +150,24 @@ pub(super) async fn recovery_holder(core: &Node) -> Result<(), NodeError> {
 pub(super) async fn clients(
     core: &Node,
     network: &NetworkStack,
-    (log, transparency_log): (&SegmentLog, &Arc<TransparencyLog>),
+    log: &Arc<dyn LogEngine>,
+    transparency_log: &Arc<TransparencyLog>,
     stop: &CancellationToken,
 ) -> Result<(), NodeError> {
     let shared = &core.shared;
     let backups = core.open_backups()?;
     shared.spawn(readiness::watch(Arc::clone(shared)));
-    shared.spawn(load::sample(Arc::clone(shared), log.clone()));
+    shared.spawn(load::sample(Arc::clone(shared), Arc::clone(log)));
     let services = core.services(stop.clone())?;
     ledger_run::close_earlier(shared, &services.ledger);
     let trail = Trail::open(shared).await?;
     shared.spawn(Arc::clone(&trail).run());
-    let stores = (log, transparency_log, &trail, backups.clone());
+    let stores = Stores {
+        log,
+        transparency_log,
+        trail: &trail,
+        backups: backups.clone(),
+    };
     let served = client_service(core, services.clone(), network, stores, stop).await?;
     let service = async move {
         served.await?;
@@ -245,21 +251,24 @@ fn client_acceptor(
     Ok(acceptor.on_refusal(move |reason| trail.count_handshake(reason)))
 }
 
+/// What the services for clients read and write, apart from the groups.
+struct Stores<'a> {
+    log: &'a Arc<dyn LogEngine>,
+    transparency_log: &'a Arc<TransparencyLog>,
+    trail: &'a Arc<Trail>,
+    backups: Option<Arc<Backups>>,
+}
+
 /// Opens the client listener and builds its services.
 async fn client_service(
     core: &Node,
     node: Services,
     network: &NetworkStack,
-    (log, transparency_log, trail, backups): (
-        &SegmentLog,
-        &Arc<TransparencyLog>,
-        &Arc<Trail>,
-        Option<Arc<Backups>>,
-    ),
+    stores: Stores<'_>,
     stop: &CancellationToken,
 ) -> Result<Service, NodeError> {
     let shared = &core.shared;
-    let audit: Arc<dyn Audit> = Arc::<TransparencyLog>::clone(transparency_log);
+    let audit: Arc<dyn Audit> = Arc::<TransparencyLog>::clone(stores.transparency_log);
     let rights = Rights::new(&node, shared.faults.clone());
     let erasures = Erasures::new(&node, Arc::clone(&audit), shared.faults.clone());
     let erasures = ErasureServiceServer::new(erasures).max_decoding_message_size(REQUEST_BYTES_MAX);
@@ -280,20 +289,29 @@ async fn client_service(
     let chat = ChatServiceServer::new(Chat::new(node.chat, shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX)
         .max_encoding_message_size(2 * REQUEST_BYTES_MAX);
-    let cluster = Cluster::new(super::cluster_context(core, &node.gate, log, backups)?);
+    let cluster = Cluster::new(super::cluster_context(
+        core,
+        &node.gate,
+        stores.log,
+        stores.backups,
+    )?);
     let cluster = ClusterServiceServer::new(cluster).max_decoding_message_size(REQUEST_BYTES_MAX);
-    let audit = AuditServiceServer::new(Audits::new(audit, Arc::clone(trail), shared.faults.clone()))
-        .max_decoding_message_size(REQUEST_BYTES_MAX);
+    let audit = AuditServiceServer::new(Audits::new(
+        audit,
+        Arc::clone(stores.trail),
+        shared.faults.clone(),
+    ))
+    .max_decoding_message_size(REQUEST_BYTES_MAX);
     let reflection_v1 = reflection().build_v1().map_err(|_| NodeError::Panicked)?;
     let reflection_v1alpha = reflection().build_v1alpha().map_err(|_| NodeError::Panicked)?;
     let (reporter, health) = tonic_health::server::health_reporter();
     shared.spawn(report_health(Arc::clone(shared), reporter));
 
-    let acceptor = client_acceptor(shared, network, Arc::clone(trail))?;
+    let acceptor = client_acceptor(shared, network, Arc::clone(stores.trail))?;
     let listener = listen(shared.config.listen.client).await?;
     let gate = gate(core, network, node.gate)
         .with_links(node.requests)
-        .auditing(Arc::clone(trail));
+        .auditing(Arc::clone(stores.trail));
     let services = with_accountability(with_rights(Routes::new(health), rights), accountability)
         .add_service(reflection_v1)
         .add_service(reflection_v1alpha)

@@ -9,7 +9,7 @@ use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::node_error::NodeError;
 use eunoe_cluster::peer::outcome::Load;
 use eunoe_proto::cluster::NodeLoad;
-use eunoe_store::SegmentLog;
+use eunoe_store::LogEngine;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 /// The samples that span a minute.
@@ -46,7 +46,7 @@ fn percentile(counts: &[u64], percent: u64) -> u64 {
 }
 
 /// Updates the node's load for as long as it runs.
-pub(crate) async fn sample(shared: Arc<NodeContext>, log: SegmentLog) -> Result<(), NodeError> {
+pub(crate) async fn sample(shared: Arc<NodeContext>, log: Arc<dyn LogEngine>) -> Result<(), NodeError> {
     let mut samples = VecDeque::new();
     loop {
         let calls = CALLS.each_ref().map(|count| count.load(Ordering::Relaxed));

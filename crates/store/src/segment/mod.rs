@@ -23,7 +23,6 @@ mod pending_log;
 mod reader;
 pub(crate) mod recovery;
 mod shared;
-mod stats;
 mod writer;
 
 use std::collections::BTreeMap;
@@ -36,12 +35,13 @@ use std::{fs, io};
 use bytes::Bytes;
 use eunoe_types::{Fault, GroupId};
 
+use crate::LogStats;
 use crate::disk::{self, DirLock};
 use crate::{Completion, Deferral, GroupLog, LogEngine, LogRecord};
 use housekeeper::{Housekeeper, Job};
 use pending_log::PendingLog;
 use shared::{Bounds, Change, Group, OpenSegment, SharedLog, State};
-pub use stats::LogStats;
+
 use writer::Writer;
 
 /// Capacity of the housekeeper's queue. A removal that does not fit is requested again later.
@@ -153,11 +153,6 @@ impl SegmentLog {
         Ok(Self {
             handle: Arc::new(Handle { shared, writer }),
         })
-    }
-
-    /// Returns the log's current counters.
-    pub fn stats(&self) -> LogStats {
-        self.handle.shared.lock().stats()
     }
 
     /// Returns the error that stopped the log, if any.
@@ -392,6 +387,10 @@ impl LogEngine for SegmentLog {
             .values()
             .map(|segment| segment.bytes)
             .sum()
+    }
+
+    fn stats(&self) -> LogStats {
+        self.handle.shared.lock().stats()
     }
 
     fn rotate(&self, done: Completion) {

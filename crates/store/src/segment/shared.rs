@@ -12,7 +12,7 @@ use eunoe_types::GroupId;
 use super::durable_log::DurableLog;
 use super::frame::{BATCH_HEAD_BYTES, FRAME_HEAD_BYTES};
 use super::pending_log::PendingLog;
-use super::stats::LogStats;
+use crate::LogStats;
 use crate::{Completion, Deferral, LogRecord};
 
 /// The effect of a call.

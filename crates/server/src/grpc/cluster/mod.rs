@@ -41,7 +41,7 @@ use eunoe_node::replicas::status;
 use eunoe_node::survey::{self, Probed};
 use eunoe_proto::cluster as proto;
 use eunoe_raft::{GroupHandle, TransportError};
-use eunoe_store::{LogEngine as _, SegmentLog};
+use eunoe_store::LogEngine;
 use eunoe_types::{Fault, GroupId, NodeId, Realm, limits};
 use futures::future::BoxFuture;
 
@@ -76,7 +76,7 @@ pub struct ClusterContext {
     /// Validates a new node's PEM certificate and records this node's approval.
     pub approve: Box<dyn Fn(String) -> BoxFuture<'static, Result<(), ApprovalRefusal>> + Send + Sync>,
     /// The Raft log shared by all groups, for its counters.
-    pub log: SegmentLog,
+    pub log: Arc<dyn LogEngine>,
     /// Receives faults.
     pub faults: Faults,
     /// The backup subsystem, if a destination is configured.
