@@ -2,7 +2,6 @@
 //! failed, 4 valid only on an operator's evidence. A closed standard output gives 141 and no line.
 
 use std::fmt::Display;
-use std::io::Write as _;
 use std::path::Path;
 
 use eunoe_client::{ClientError, ErrorCode, Outcome};
@@ -127,8 +126,7 @@ impl Failure {
     /// Prints the failure as one line on standard error.
     pub fn report(&self, output: Output) {
         if let Some(line) = self.line(output) {
-            // If standard error is closed, there is nowhere to report that.
-            let _ = writeln!(std::io::stderr().lock(), "{line}");
+            crate::streams::write_stderr(&line);
         }
     }
 

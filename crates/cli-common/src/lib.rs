@@ -18,3 +18,4 @@ pub mod options;
 pub mod output;
 pub mod reference;
 pub mod signals;
+pub mod streams;

@@ -1,7 +1,7 @@
 //! Prints results to standard output, as text or as one JSON object per line. Output is never coloured, so
 //! NO_COLOR needs no handling.
 
-use std::io::{self, Write};
+use std::io;
 
 use eunoe_verifier::text::controls_display;
 
@@ -10,6 +10,7 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
+use crate::streams;
 
 /// The output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -31,10 +32,7 @@ pub fn result(output: Output, json: &Value, text: impl FnOnce() -> String) -> Re
 
 /// Prints bytes unchanged.
 pub fn bytes(bytes: &[u8]) -> Result<(), Failure> {
-    let mut out = io::stdout().lock();
-    out.write_all(bytes)
-        .and_then(|()| out.flush())
-        .map_err(|error| write_failure(&error))
+    streams::write_stdout(bytes).map_err(|error| write_failure(&error))
 }
 
 fn write_failure(error: &io::Error) -> Failure {
@@ -46,8 +44,7 @@ fn write_failure(error: &io::Error) -> Failure {
 
 /// Prints a progress note to standard error.
 pub fn note(line: &str) {
-    // Failing to print a note must not fail the command.
-    let _ = writeln!(io::stderr().lock(), "{}", printable_lines(line));
+    streams::write_stderr(&printable_lines(line));
 }
 
 /// Prints a warning to standard error.

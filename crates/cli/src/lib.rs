@@ -1,11 +1,13 @@
 //! The `eunoe` command-line client: conversations, imports, consent and data subject rights, erasures,
 //! cluster administration, evidence verification, a web console, a witness and a local development cluster.
 //!
-//! This library contains the whole program, so that fuzzers can reach its file parsers.
+//! This library contains the whole program, so that fuzzers can reach its file parsers, and tests can
+//! run its commands in their own process.
 #![forbid(unsafe_code)]
 
 mod args;
 mod commands;
+pub mod embedded;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 mod help;

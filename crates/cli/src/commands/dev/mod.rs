@@ -23,9 +23,10 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files;
 use eunoe_cli_common::options::{Global, seconds};
 
-use layout::{ClusterOptions, Layout};
+use layout::{Cluster, ClusterOptions, Layout};
 
 /// Default number of nodes in a new cluster.
 const NODES_DEFAULT: u64 = 3;
@@ -108,34 +109,46 @@ enum DevCommand {
     },
 }
 
+impl DevArgs {
+    fn cluster_options(&self) -> ClusterOptions {
+        ClusterOptions {
+            nodes: self.nodes,
+            data_groups: self.data_groups,
+            sites: self.site.clone(),
+            hosts: self.host.clone(),
+            policy: self.policy.clone(),
+            epoch_period_s: self.epoch_period,
+            lease_s: self.lease,
+            purge_deadline_s: self.purge_deadline,
+            browser: self.browser,
+        }
+    }
+}
+
+/// Writes the files of a cluster whose nodes the caller runs.
+pub(crate) fn prepare(arguments: &DevArgs) -> Result<(), Failure> {
+    let dir = arguments.dir.as_ref();
+    let layout = Layout::at(dir.ok_or_else(|| Failure::usage("--dir is missing"))?)?;
+    let options = arguments.cluster_options();
+    let mut cluster = Cluster::open_or_create(&layout, &options)?;
+    cluster.keep_options(&layout, &options)?;
+    for node in cluster.admitted() {
+        node_config::write(&layout, &cluster, node)?;
+        files::create_dir(&layout.data_dir(node.id))?;
+    }
+    published::write(&layout, &cluster).map(drop)
+}
+
 /// Runs the command.
 pub(crate) async fn run(global: &Global, arguments: DevArgs) -> Result<(), Failure> {
+    let options = arguments.cluster_options();
     let DevArgs {
         dir,
         timeout,
-        nodes,
-        data_groups,
-        site: sites,
-        host: hosts,
-        policy,
-        epoch_period,
-        lease,
-        purge_deadline,
-        browser,
         detach,
         command,
+        ..
     } = arguments;
-    let options = ClusterOptions {
-        nodes,
-        data_groups,
-        sites,
-        hosts,
-        policy,
-        epoch_period_s: epoch_period,
-        lease_s: lease,
-        purge_deadline_s: purge_deadline,
-        browser,
-    };
     if command.is_some() && (options != ClusterOptions::default() || detach) {
         return Err(Failure::usage(
             "--nodes, --data-groups, --site, --host, --policy, --epoch-period, --lease, --purge-deadline, \
