@@ -18,6 +18,7 @@ pub mod moves;
 mod net;
 mod node;
 mod run;
+pub mod script;
 mod settings;
 mod trace;
 mod vault;
@@ -48,8 +49,8 @@ pub use run::{Options, Report, run};
 /// Number of bootstrap nodes.
 const BOOTSTRAP_NODES: u64 = 3;
 
-/// The lease duration, plus a margin for the call that requested it.
-const LEASE_MAX: Micros = settings::LEASE_S as Micros * 1_000 * MS + 50 * MS;
+/// How long the call that requested a lease may have taken.
+const LEASE_MARGIN: Micros = 50 * MS;
 
 /// The state of the cluster's membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -115,6 +116,13 @@ impl Drop for World {
 }
 
 impl World {
+    fn index_of(&self, id: NodeId) -> usize {
+        self.nodes
+            .iter()
+            .position(|node| node.id == id)
+            .expect("a member")
+    }
+
     fn disk_of(&self, id: NodeId) -> Disk {
         let directory: PathBuf = self.directory.path().join(format!("node-{id}"));
         let disk = Disk::new(&directory);
@@ -236,6 +244,10 @@ impl World {
     /// are blocked one way and some the other, a request may get out and its response get in when the next
     /// link opens.
     fn check_leases(&mut self) {
+        if self.nodes.len() == 1 {
+            // It is its own majority.
+            return;
+        }
         let hosts: Vec<Host> = self.nodes.iter().map(Node::host).collect();
         for node in &self.nodes {
             let (host, now) = (node.host(), self.now);
@@ -246,7 +258,8 @@ impl World {
                 };
                 let since = *self.isolated.entry((node.id, direction)).or_insert(now);
                 self.clocks.select_host(host, now);
-                if now > since + LEASE_MAX && core.handler().state(node.id).unsealed {
+                let lease = node.config.erasure.lease_ms() * MS;
+                if now > since + lease + LEASE_MARGIN && core.handler().state(node.id).unsealed {
                     self.violations.insert(format!(
                         "node {} uses keys {} ms after it was cut off from all others",
                         node.id,

@@ -113,6 +113,8 @@ struct State {
     random: SmallRng,
     conditions: LinkConditions,
     links: BTreeMap<(Host, Host), Link>,
+    /// The delay that a link adds to that of the conditions.
+    delays: BTreeMap<(Host, Host), Micros>,
     /// The host that other nodes cannot call.
     uncallable: Option<(Host, Blocked)>,
     processes: BTreeMap<Host, Process>,
@@ -137,6 +139,7 @@ impl Net {
             random: SmallRng::seed_from_u64(seed),
             conditions: NORMAL_CONDITIONS,
             links: BTreeMap::new(),
+            delays: BTreeMap::new(),
             uncallable: None,
             processes: BTreeMap::new(),
             in_flight: BTreeMap::new(),
@@ -205,6 +208,11 @@ impl Net {
         self.lock().conditions = conditions;
     }
 
+    /// Delays the packets that are sent from now on over a link, in one direction.
+    pub(super) fn set_delay(&self, from: Host, to: Host, delay: Micros) {
+        self.lock().delays.insert((from, to), delay);
+    }
+
     /// Sets a link in one direction.
     pub(super) fn set_link(&self, from: Host, to: Host, link: Link) {
         let mut state = self.lock();
@@ -247,7 +255,7 @@ impl Net {
     /// Sends a packet.
     pub(super) fn send(&self, from: Host, to: Host, arrival: impl FnOnce(Option<&Process>) + Send + 'static) {
         let mut state = self.lock();
-        let delay = state.delay();
+        let delay = state.delay(from, to);
         let at = state.now + delay;
         let lost_one_in = state.conditions.lost_one_in;
         let packet = Packet {
@@ -273,7 +281,7 @@ impl Net {
         arrival: impl FnOnce(Option<&Process>) + Send + 'static,
     ) {
         let mut state = self.lock();
-        *last = (state.now + state.delay()).max(*last);
+        *last = (state.now + state.delay(from, to)).max(*last);
         let at = *last;
         let packet = Packet {
             from,
@@ -314,7 +322,11 @@ impl State {
         self.in_flight.insert((at, self.sent), packet);
     }
 
-    fn delay(&mut self) -> Micros {
+    fn delay(&mut self, from: Host, to: Host) -> Micros {
+        self.random_delay() + self.delays.get(&(from, to)).copied().unwrap_or_default()
+    }
+
+    fn random_delay(&mut self) -> Micros {
         let LinkConditions {
             delay_min,
             delay_max,

@@ -5,15 +5,20 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use eunoe_cluster::config::Config;
+use eunoe_cluster::health::HealthState;
 use eunoe_cluster::identity::candidate::Authorities;
 use eunoe_cluster::identity::directory::PeerDirectory;
+use eunoe_cluster::node_error::NodeError;
 use eunoe_cluster::peer::calls::Peers;
 use eunoe_cluster::signing::attester::SigningParts;
 use eunoe_core::Machine;
 use eunoe_node::node::{Node as RealNode, NodeComponents};
 use eunoe_node::quarantine::Rollbacks;
 use eunoe_node::services::Services;
+use eunoe_raft::RaftConfig;
+use eunoe_store::LogEngine;
 use eunoe_types::NodeId;
+use futures::future::BoxFuture;
 use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;
 
@@ -32,10 +37,24 @@ pub(super) struct Node {
     pub(super) disk: Disk,
     /// The time until which it is paused.
     pub(super) paused: Option<Micros>,
+    /// The server of a scripted cluster. Without one, clients call the node's services directly.
+    pub(super) server: Option<Server>,
     running: Option<RunningProcess>,
     /// How far its runtime lags behind the simulated time.
     behind: Micros,
 }
+
+/// What `eunoed` adds to a node. A test passes it in, so that the simulator builds without the server.
+#[derive(Clone, Copy)]
+pub struct Server {
+    /// Derives a node's Raft settings.
+    pub raft_config: fn(&Config) -> RaftConfig,
+    /// Starts a node that has this log, and serves its clients.
+    pub serve: fn(RealNode, Arc<dyn LogEngine>) -> Serving,
+}
+
+/// The task that starts a node and makes it serve.
+type Serving = BoxFuture<'static, Result<(), NodeError>>;
 
 struct RunningProcess {
     runtime: Runtime,
@@ -61,6 +80,7 @@ impl Node {
             config,
             disk,
             paused: None,
+            server: None,
             running: None,
             behind: 0,
         }
@@ -83,6 +103,9 @@ impl Node {
 
     /// Whether it serves clients.
     pub(super) fn serves(&self) -> bool {
+        if self.server.is_some() {
+            return matches!(self.core().map(RealNode::health), Some(HealthState::Serving));
+        }
         self.running
             .as_ref()
             .is_some_and(|running| lock(&running.process.services).is_some())
@@ -105,7 +128,13 @@ impl Node {
 
     /// Starts a process. If start-up fails, [`Node::fault`] returns the reason.
     pub(super) fn start(&mut self, net: &Net, machines: &Machines, reads_remotely: bool) {
-        let runtime = settings::runtime();
+        let (runtime, raft) = match self.server {
+            Some(server) => (
+                settings::runtime_with_sockets(),
+                (server.raft_config)(&self.config),
+            ),
+            None => (settings::runtime(), settings::raft()),
+        };
         let links = Arc::new(Links::new(net.clone(), self.id));
         let initialised = Arc::clone(&self.disk.initialised);
         let claim = (!self.disk.is_initialised()).then(|| {
@@ -122,7 +151,7 @@ impl Node {
                 trust: Box::new(|| None),
             },
             config,
-            raft: settings::raft(),
+            raft,
             log: self.disk.log.clone(),
             states: Arc::clone(&self.disk.states),
             machines: (Arc::clone(&machines.control), Arc::clone(&machines.data)),
@@ -153,7 +182,11 @@ impl Node {
             process: process.clone(),
             fault,
         };
-        running.run(services);
+        let core = running.core.clone();
+        running.run(match self.server {
+            Some(server) => (server.serve)(core, Arc::new(self.disk.log.clone())),
+            None => Box::pin(publish_services(core, services)),
+        });
         self.running = Some(running);
         self.behind = 0;
         net.set_process(self.host(), Some(process));
@@ -198,18 +231,20 @@ impl Node {
     }
 }
 
+/// Starts a node, and hands its services to the simulated clients.
+async fn publish_services(core: RealNode, services: Arc<Mutex<Option<Services>>>) -> Result<(), NodeError> {
+    core.start().await?;
+    core.unseal().await?;
+    *lock(&services) = Some(core.services(CancellationToken::new())?);
+    Ok(())
+}
+
 impl RunningProcess {
-    fn run(&self, services: Arc<Mutex<Option<Services>>>) {
-        let (core, fault) = (self.core.clone(), Arc::clone(&self.fault));
+    fn run(&self, serving: Serving) {
+        let fault = Arc::clone(&self.fault);
         self.runtime.spawn(async move {
-            let started = async {
-                core.start().await?;
-                core.unseal().await?;
-                core.services(CancellationToken::new())
-            };
-            match started.await {
-                Ok(serving) => *lock(&services) = Some(serving),
-                Err(error) => *lock(&fault) = Some(error.to_string()),
+            if let Err(error) = serving.await {
+                *lock(&fault) = Some(error.to_string());
             }
         });
         let (core, fault) = (self.core.clone(), Arc::clone(&self.fault));

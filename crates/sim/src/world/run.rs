@@ -297,7 +297,7 @@ impl World {
         self.nodes.iter().filter(move |node| is_member(node.id.0))
     }
 
-    fn describe_stalled_nodes(&self) -> String {
+    pub(super) fn describe_stalled_nodes(&self) -> String {
         let late = self.nodes.iter().filter(|node| !node.serves());
         let late: Vec<String> = late
             .map(|node| format!("node {} (up: {}, {:?})", node.id, node.is_up(), node.health()))

@@ -13,7 +13,7 @@ use eunoe_cluster::identity::peer::{IdentityError, PeerIdentity};
 use eunoe_core::placement::{Policy, Site};
 use eunoe_raft::RaftConfig;
 use eunoe_types::{NodeId, Realm};
-use tokio::runtime::Runtime;
+use tokio::runtime::{Builder, Runtime};
 use tracing::level_filters::LevelFilter;
 
 /// Number of data groups.
@@ -28,8 +28,16 @@ const PURGE_DEADLINE_S: u32 = 6;
 
 /// A single-threaded runtime whose clock is paused until it is advanced.
 pub(super) fn runtime() -> Runtime {
-    tokio::runtime::Builder::new_current_thread()
-        .enable_time()
+    paused(Builder::new_current_thread().enable_time())
+}
+
+/// Like [`runtime`], with real sockets. Polling them costs system calls at every step.
+pub(super) fn runtime_with_sockets() -> Runtime {
+    paused(Builder::new_current_thread().enable_all())
+}
+
+fn paused(builder: &mut Builder) -> Runtime {
+    builder
         .start_paused(true)
         .build()
         .expect("a single-threaded runtime")

@@ -6,7 +6,7 @@ use eunoe_core::control::{self, DestructionStatus, NodeSet, ReplicaSettings};
 use eunoe_node::replicas::operator;
 use eunoe_node::survey;
 use eunoe_node::tolerance::{Facts, stop_obstacles, tolerance};
-use eunoe_types::{GroupId, NodeId};
+use eunoe_types::GroupId;
 use rand::RngExt as _;
 use rand::seq::{IteratorRandom as _, SliceRandom as _};
 
@@ -63,13 +63,6 @@ impl World {
         (0..self.nodes.len())
             .filter(|at| !self.nodes[*at].is_up())
             .collect()
-    }
-
-    fn index_of(&self, id: NodeId) -> usize {
-        self.nodes
-            .iter()
-            .position(|node| node.id == id)
-            .expect("a member")
     }
 
     /// Asks random running nodes until one reports facts that `hold`.
