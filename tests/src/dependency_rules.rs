@@ -423,8 +423,8 @@ const PURE_MAY_USE: &[&str] = &[
 /// review.
 const EXACT: &[&str] = &["openraft", "rocksdb"];
 
-/// Members that nothing may depend on, not even another member's tests. The exceptions are the fuzzers, which
-/// may depend on the CLI, and [`FEATURES`].
+/// Members that nothing may depend on, not even another member's tests. The exceptions are the fuzzers and the
+/// scripted tests, which may depend on the CLI, and [`FEATURES`].
 const TOP: &[&str] = &["eunoe-cli", "eunoe-tests", "eunoe-benches", FUZZ];
 
 /// Returns one message for each violation of the rules.
@@ -464,7 +464,8 @@ fn violation(from: &Package, to: &Dependency) -> Option<String> {
 
 fn member_violation(from: &str, to: &Dependency) -> Option<String> {
     let name = to.name.as_str();
-    if TOP.contains(&name) && (from, name) != (FUZZ, "eunoe-cli") && from != FEATURES {
+    let embeds_cli = name == "eunoe-cli" && [FUZZ, "eunoe-tests"].contains(&from);
+    if TOP.contains(&name) && !embeds_cli && from != FEATURES {
         return Some(format!("{from} depends on {name}, which nothing may"));
     }
     // A test may use any library crate, such as an in-memory engine or a client to call a server.

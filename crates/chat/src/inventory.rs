@@ -1,5 +1,5 @@
 //! Every kind of personal value against every duty (docs/design/rights.md#the-inventory). A new kind does not compile
-//! until each cell has a handler or a reason, and a new collection or part until it names its kind. The black-box test
+//! until each cell has a handler or a reason, and a new collection or part until it names its kind. The scripted test
 //! `rights::values` checks the cells with a marker.
 
 use eunoe_core::record::Collection;

@@ -1,6 +1,8 @@
 //! Waits for conditions rather than for fixed times.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 /// Longer than any step takes on a busy machine. Only a failing test reaches this timeout.
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(120);

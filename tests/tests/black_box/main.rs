@@ -4,6 +4,8 @@
 mod accountability;
 mod chat;
 mod clocks;
+#[path = "../common/mod.rs"]
+mod common;
 mod compat;
 mod desk;
 mod erasure;
@@ -18,3 +20,5 @@ mod retention;
 mod rights;
 mod security;
 mod transparency;
+
+use eunoe_tests::cluster::Cluster;

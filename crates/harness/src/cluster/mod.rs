@@ -2,6 +2,7 @@
 //! whatever the outcome.
 
 mod admin;
+mod clients;
 mod commands;
 mod files;
 pub mod instrumented;
@@ -16,13 +17,12 @@ mod usage;
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::ops::Deref;
+use std::path::PathBuf;
+use std::process::{Output, Stdio};
 
+pub use clients::{Clients, connect};
 use commands::{run, run_refused};
-use eunoe_client::cluster_types::GetStatusResponse;
-use eunoe_client::{Client, Context, Pem};
-use eunoe_core::CLUSTER_VERSION;
 use links::Links;
 use machines::Machines;
 pub use process::Process;
@@ -33,8 +33,6 @@ use tempfile::TempDir;
 use tokio::process::Command;
 use tokio::sync::{Mutex, MutexGuard};
 pub use usage::{Meter, Usage};
-
-use crate::wait::until_true;
 
 /// Serialises the clusters of one process. nextest runs each test in its own process, and `.config/nextest.toml`
 /// decides which clusters may run side by side.
@@ -47,6 +45,7 @@ const SERVE_SECONDS: &str = "120";
 pub struct Cluster {
     temp_dir: TempDir,
     dir: PathBuf,
+    clients: Clients,
     eunoe: PathBuf,
     kill_on_drop: bool,
     data: BTreeMap<u64, PathBuf>,
@@ -89,6 +88,7 @@ impl Cluster {
         environment.push(("EUNOE_EUNOED", launcher));
         let mut cluster = Self {
             temp_dir,
+            clients: Clients::new(dir.clone()),
             dir,
             eunoe: setup.eunoe,
             kill_on_drop: setup.kill_on_drop,
@@ -235,6 +235,18 @@ impl Cluster {
         run_refused(self.eunoe(arguments)).await
     }
 
+    /// Runs `eunoe` in this cluster's directory, and returns its exit status and output.
+    ///
+    /// # Panics
+    ///
+    /// If it cannot be started.
+    pub async fn output(&self, arguments: &[&str]) -> Output {
+        let mut command = self.eunoe(arguments);
+        Box::pin(command.current_dir(&self.dir).output())
+            .await
+            .expect("run eunoe")
+    }
+
     /// Builds an `eunoe` command that targets this cluster.
     pub fn eunoe(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.eunoe);
@@ -249,68 +261,6 @@ impl Cluster {
         command
     }
 
-    /// Builds an SDK context for a role and a tenant. `node` restricts it to one node.
-    ///
-    /// # Panics
-    ///
-    /// If the cluster has no such role or node.
-    pub fn context(&self, role: &str, tenant: &str, node: Option<u64>) -> Context {
-        let dir = self.dir();
-        let file = files::context(&dir);
-        let endpoints = match node {
-            None => file.endpoints,
-            Some(id) => {
-                let found = file.nodes.into_iter().find(|node| node.id == id);
-                vec![found.expect("the context has this node").endpoint]
-            }
-        };
-        let identity = &file.roles[role];
-        let pem = |path: &Path| Pem::Path(dir.join(path));
-        let mut context = Context::new(
-            endpoints,
-            pem(&file.ca),
-            pem(&identity.cert),
-            pem(&identity.key),
-            tenant,
-        );
-        context.server_name = file.server_name;
-        context.timeouts.call = crate::wait::WAIT_TIMEOUT;
-        context
-    }
-
-    /// A tenant's client for all nodes.
-    pub async fn client(&self, tenant: &str) -> Client {
-        connect(self.context("platform", tenant, None)).await
-    }
-
-    /// A tenant's client for one node.
-    pub async fn client_of(&self, node: u64, tenant: &str) -> Client {
-        connect(self.context("platform", tenant, Some(node))).await
-    }
-
-    /// An operator client for one node.
-    pub async fn operator_of(&self, node: u64) -> Client {
-        connect(self.context("operator", "", Some(node))).await
-    }
-
-    /// The cluster status as one node reports it.
-    ///
-    /// # Panics
-    ///
-    /// If the request fails.
-    pub async fn status_of(&self, node: u64) -> GetStatusResponse {
-        let operator = self.operator_of(node).await;
-        operator.cluster().status().await.expect("get the node's status")
-    }
-
-    /// Waits until a node reports the newest cluster version. A new cluster starts at the first version.
-    pub async fn until_newest_version(&self, node: u64) {
-        until_true("the cluster version is the newest", async || {
-            self.status_of(node).await.cluster_version == CLUSTER_VERSION
-        })
-        .await;
-    }
-
     fn find_processes(&mut self) {
         let ready = files::ready(&self.dir());
         for (id, pid) in ready.ids.into_iter().zip(ready.pids) {
@@ -319,6 +269,14 @@ impl Cluster {
                 self.processes.insert(id, process);
             }
         }
+    }
+}
+
+impl Deref for Cluster {
+    type Target = Clients;
+
+    fn deref(&self) -> &Clients {
+        &self.clients
     }
 }
 
@@ -371,19 +329,8 @@ fn port_range() -> String {
         .and_then(|slot| slot.parse::<u16>().ok());
     let (first, count) = match (std::env::var("NEXTEST_TEST_GROUP").as_deref(), slot) {
         (Ok("writer"), _) => (26_000, 4_000),
-        (_, Some(slot)) => (10_000 + slot % 4 * 4_000, 4_000),
+        (_, Some(slot)) => (10_000 + slot % 8 * 2_000, 2_000),
         (_, None) => (10_000, 20_000),
     };
     format!("{first}-{}", first + count - 1)
-}
-
-/// Connects a client.
-///
-/// # Panics
-///
-/// If no node can be reached.
-pub async fn connect(mut context: Context) -> Client {
-    // The client retries until this timeout, and a node may still be starting.
-    context.timeouts.connect = crate::wait::WAIT_TIMEOUT;
-    Client::connect(context).await.expect("a node can be reached")
 }

@@ -6,10 +6,11 @@ use eunoe_tests::exposition;
 use eunoe_tests::wait::until_true;
 use serde_json::{Value, json};
 
-use super::shop::{column, erase, shop};
+use crate::common::scenario::{in_seconds, string};
+use crate::common::shop::{column, erase, shop};
+use crate::common::tenant::Tenant;
 use crate::erasure::visitor;
-use crate::rights::scenario::{in_seconds, start_cluster, string};
-use crate::rights::tenant::Tenant;
+use crate::rights::start_cluster;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn breaches_are_scoped_by_the_ledger() {

@@ -8,8 +8,8 @@ use eunoe_tests::cluster::Cluster;
 use eunoe_tests::wait::until_true;
 use serde_json::Value;
 
-use super::shop::shop;
-use crate::rights::tenant::Tenant;
+use crate::common::shop::shop;
+use crate::common::tenant::Tenant;
 
 const TENANT: &str = "gaps";
 

@@ -7,11 +7,11 @@ use eunoe_tests::exposition;
 use eunoe_tests::wait::until_true;
 use serde_json::json;
 
-use super::shop::{column, erase, shop};
 use super::shutdown;
+use crate::common::shop::{column, erase, shop};
+use crate::common::tenant::{Tenant, caught_up, next_event};
 use crate::erasure::visitor;
-use crate::rights::scenario::start_cluster;
-use crate::rights::tenant::{Tenant, caught_up, next_event};
+use crate::rights::start_cluster;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_ledger_records_every_kind_of_read() {

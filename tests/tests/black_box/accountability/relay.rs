@@ -22,9 +22,10 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::shop::{POLICY, apply, erase, trust};
-use crate::rights::scenario::{start_cluster, string};
-use crate::rights::tenant::Tenant;
+use crate::common::scenario::string;
+use crate::common::shop::{POLICY, apply, erase, trust};
+use crate::common::tenant::Tenant;
+use crate::rights::start_cluster;
 
 const SECRET: &str = "a secret of more than twenty-four bytes";
 const PEOPLE: usize = 12;

@@ -4,9 +4,10 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::shop::{POLICY, apply, document, shop, trust};
-use crate::rights::scenario::{start_cluster, string};
-use crate::rights::tenant::Tenant;
+use crate::common::scenario::string;
+use crate::common::shop::{POLICY, apply, document, shop, trust};
+use crate::common::tenant::Tenant;
+use crate::rights::start_cluster;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reports_follow_the_cluster() {

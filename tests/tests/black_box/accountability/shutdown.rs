@@ -9,8 +9,8 @@ use tonic::Status;
 use tonic::codegen::http::Uri;
 use tonic_types::StatusExt as _;
 
-use super::shop::{column, shop};
-use crate::rights::tenant::Tenant;
+use crate::common::shop::{column, shop};
+use crate::common::tenant::Tenant;
 use crate::security::bad_calls::caller::{Address, Caller, Http, Identity};
 
 const TENANT: &str = "stopped";

@@ -8,10 +8,11 @@ use eunoe_tests::exposition;
 use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
 use futures::future::join_all;
 
+use crate::common::rights::start_of;
+use crate::common::tenant::Tenant;
+use crate::common::tenant::until_upgraded;
 use crate::erasure::{PURPOSE, TENANT, URGENT_REKEYS_ONLY, create_chat, visitor};
-use crate::rights::scenario::{start_cluster, until_ready};
-use crate::rights::starting::start_of;
-use crate::rights::tenant::Tenant;
+use crate::rights::start_cluster;
 
 const MESSAGES: u32 = 4_096;
 /// The least average number of messages for each sync. Without batching it is 1.
@@ -180,7 +181,7 @@ async fn count_live_chat<const N: usize>(names: [&str; N], are_remote: bool) -> 
         ..routes(are_remote)
     })
     .await;
-    until_ready(&cluster).await;
+    until_upgraded(&cluster).await;
     let tenant = Tenant::with_policy(&cluster, "live").await;
     tenant.consent("anna").await;
     let client = cluster.client("live").await;

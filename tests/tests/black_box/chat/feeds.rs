@@ -8,9 +8,9 @@ use eunoe_client::{Client, Feed, SubscriptionId, TailEvent, TailStart, input};
 use eunoe_tests::cluster::{Cluster, Setup, connect};
 use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
 
+use crate::common::tenant::Tenant;
 use crate::erasure::{PURPOSE, TENANT, append_text, erase, read_conversation, subject, visitor};
-use crate::rights::scenario::start_cluster;
-use crate::rights::tenant::Tenant;
+use crate::rights::start_cluster;
 
 /// The next event in words, or the reason of the error.
 async fn next(feed: &mut Feed) -> (SubscriptionId, String) {

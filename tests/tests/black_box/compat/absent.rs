@@ -9,11 +9,11 @@ use serde_json::Value;
 
 use super::data::ReleasedData;
 use super::{BASELINE, Cli, Release};
+use crate::common::tenant::until_upgraded;
 use crate::erasure::absent::{History, until_absent, until_shares_can_be_deferred};
 use crate::erasure::{SHORT_LEASE, start, until_shared_among};
 use crate::operations::upgrade::run_from_now_on;
 use crate::residency::report::with;
-use crate::rights::tenant::until_upgraded;
 use crate::security::bad_calls::caller::{Caller, Identity};
 use crate::security::revocation::{call, certify, listener};
 

@@ -7,8 +7,8 @@ use eunoe_tests::exposition;
 use serde_json::Value;
 
 use super::{BASELINE, Cli, Release, shop};
+use crate::common::tenant::until_upgraded;
 use crate::erasure::SHORT_LEASE;
-use crate::rights::tenant::until_upgraded;
 
 /// The path of every key in a JSON value.
 fn key_paths(value: &Value, prefix: &str) -> BTreeSet<String> {

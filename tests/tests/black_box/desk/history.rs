@@ -1,22 +1,17 @@
 //! Original times, and moving a tenant to another cluster.
 
 use std::fs;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use eunoe_client::input;
 use eunoe_client::types::{MessageInput, ParticipantKind, Timestamp};
 use eunoe_tests::cluster::connect;
 use serde_json::{Value, json};
 
-use super::ticket::assert_column;
-use crate::rights::scenario::{start_cluster, string};
-use crate::rights::tenant::Tenant;
-
-/// A time in whole seconds, as RFC 3339.
-pub(super) fn days_ago(days: u64) -> String {
-    let time = Timestamp::from(SystemTime::now() - Duration::from_secs(days * 86_400));
-    Timestamp { nanos: 0, ..time }.to_string()
-}
+use crate::common::desk::{assert_column, days_ago};
+use crate::common::scenario::string;
+use crate::common::tenant::Tenant;
+use crate::rights::start_cluster;
 
 fn chats() -> String {
     let turn = |from: &str, days, text: &str| json!({"from": from, "time": days_ago(days), "text": text});
@@ -124,20 +119,4 @@ async fn an_expired_message_does_not_block_its_batch(tenant: &Tenant<'_>) {
         results.collect::<Vec<_>>(),
         [Ok(1), Err("ALREADY_EXPIRED".into()), Ok(2)]
     );
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_keys_of_imported_days_are_created_in_few_rounds() {
-    const DAYS: u64 = 300;
-    let cluster = start_cluster().await;
-    let tenant = Tenant::new(&cluster, "days");
-    let turns = (1..=DAYS).rev();
-    let turns = turns.map(|days| json!({"from": "visitor", "time": days_ago(days), "text": "hello"}));
-    let chat = json!({"id": "long", "turns": Vec::from_iter(turns)});
-    let file = tenant.write("chats.jsonl", &chat.to_string());
-    let control_entries = async || cluster.status_of(1).await.groups[0].applied;
-    let before = control_entries().await;
-    assert_eq!(tenant.run(&format!("import {file}")).await["messages"], DAYS);
-    let entries = control_entries().await - before;
-    assert!(entries < DAYS / 3, "{entries} entries");
 }

@@ -9,10 +9,11 @@ use eunoe_tests::wait::until_true;
 use futures::future::join_all;
 use serde_json::{Value, json};
 
-use super::history::days_ago;
+use crate::common::desk::days_ago;
+use crate::common::tenant::until_upgraded;
+use crate::common::tenant::{POLICY, Tenant};
 use crate::erasure::URGENT_REKEYS_ONLY;
-use crate::rights::scenario::{until_gauge, until_ready};
-use crate::rights::tenant::{POLICY, Tenant};
+use crate::rights::until_gauge;
 
 const DECRYPTED: &str = "eunoe_decrypted_messages_total";
 const BYTES: &str = "eunoe_search_index_bytes";
@@ -33,7 +34,7 @@ async fn start(limits: &'static str, are_remote: bool) -> Cluster {
         ..Setup::default()
     })
     .await;
-    until_ready(&cluster).await;
+    until_upgraded(&cluster).await;
     cluster
 }
 

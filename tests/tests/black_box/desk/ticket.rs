@@ -1,26 +1,10 @@
-//! The life of one ticket, and helpers for the other scenarios.
+//! The life of one ticket.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::rights::scenario::{start_cluster, string};
-use crate::rights::tenant::Tenant;
-
-/// Creates a conversation that is named after its visitor, with one message from them.
-pub(super) async fn open(tenant: &Tenant<'_>, visitor: &str, text: &str) -> String {
-    let create = format!("conversation create --ref {visitor} --visitor {visitor}");
-    let id = string(&tenant.run(&create).await, "id");
-    tenant.append(visitor, "support", text).await;
-    id
-}
-
-/// Asserts on every node the value of one key in each line that a command prints.
-pub(super) async fn assert_column(tenant: &Tenant<'_>, line: &str, key: &str, expected: Value) {
-    for node in tenant.cluster.alive() {
-        let lines = tenant.lines(&format!("{line} --node {node}")).await;
-        let column: Value = lines.iter().map(|line| line[key].clone()).collect();
-        assert_eq!(column, expected, "{}: {line} on node {node}", tenant.name);
-    }
-}
+use crate::common::desk::{assert_column, open};
+use crate::common::tenant::Tenant;
+use crate::rights::start_cluster;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_ticket_is_taken_handed_over_reopened_found_and_erased() {

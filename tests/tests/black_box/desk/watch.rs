@@ -5,9 +5,9 @@ use eunoe_client::desk_types::{InboxFilter, ListInboxRequest, WatchInboxResponse
 use eunoe_tests::cluster::connect;
 use eunoe_tests::wait::WAIT_TIMEOUT;
 
-use super::ticket::open;
-use crate::rights::scenario::start_cluster;
-use crate::rights::tenant::Tenant;
+use crate::common::desk::open;
+use crate::common::tenant::Tenant;
+use crate::rights::start_cluster;
 
 /// Returns the first response for which `is_it` holds.
 async fn until(watch: &mut InboxWatch, is_it: impl Fn(&WatchInboxResponse) -> bool) -> WatchInboxResponse {

@@ -11,9 +11,9 @@ use super::{
     SHORT_LEASE, TENANT, assert_erased, assert_intact, create_chat, erase, start, subject, until_destroyed,
     until_full_grade, until_shared_among, wait_for,
 };
+use crate::common::tenant::until_upgraded;
 use crate::faults::steps::list;
 use crate::residency::suspension::run_node_command;
-use crate::rights::tenant::until_upgraded;
 
 /// The conversations that a test wrote, and its erasures.
 #[derive(Default)]

@@ -4,8 +4,8 @@ use eunoe_tests::cluster::Cluster;
 use eunoe_tests::wait::until_true;
 use serde_json::{Value, json};
 
+use crate::common::tenant::{Tenant, until_upgraded};
 use crate::erasure::{URGENT_REKEYS_ONLY, start};
-use crate::rights::tenant::{Tenant, until_upgraded};
 
 /// Calls that store something once, and must succeed again when nothing new is admitted.
 const REPEATABLE: [&str; 7] = [

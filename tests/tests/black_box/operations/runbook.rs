@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 use tokio::process::{Child, Command};
 
 use super::setup::{OPERATOR, eunoe, install, succeeds, until_succeeds};
+use crate::common::tenant::POLICY;
 use crate::restore::to_directory;
-use crate::rights::tenant::POLICY;
 
 const RUNBOOK: &str = include_str!("../../../../docs/operations/restore.md");
 const PLATFORM: &str = "--context c/clients/platform/context.toml --tenant acme";

@@ -8,12 +8,12 @@ use serde_json::json;
 
 use super::incarnations::until_purged;
 use super::{World, position, to_directory};
+use crate::common::tenant::Tenant;
 use crate::erasure::{
     MESSAGES, PURPOSE, append_text, assert_erased, assert_intact, create_chat, erase, read_conversation,
     subject,
 };
 use crate::replicas::{move_replica, operate, set_replicas, until_settled};
-use crate::rights::tenant::Tenant;
 
 /// Returns a cluster whose first group is on nodes 1 to 3, and whose second is on nodes 3 to 5.
 async fn five_nodes() -> World {

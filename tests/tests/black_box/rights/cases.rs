@@ -2,7 +2,8 @@
 
 use serde_json::Value;
 
-use super::scenario::{Scenario, start_cluster, string, until_gauge};
+use crate::common::scenario::{Scenario, string};
+use crate::rights::{start_cluster, until_gauge};
 
 const OVERDUE: &str = "eunoe_cases_overdue";
 const DAY_MS: u64 = 86_400_000;

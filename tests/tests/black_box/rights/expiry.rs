@@ -3,9 +3,9 @@
 use eunoe_tests::cluster::{Cluster, Setup, instrumented};
 use eunoe_tests::wait::until_true;
 
-use super::ending::hold;
-use super::scenario::string;
-use super::tenant::{POLICY, Tenant, until_upgraded};
+use crate::common::rights::hold;
+use crate::common::scenario::string;
+use crate::common::tenant::{POLICY, Tenant, until_upgraded};
 
 const EXPIRY: &str = "[expiry]\nidle_days = 5\nvisitor_days = 5\ncase_days = 5\n";
 

@@ -3,8 +3,10 @@
 use eunoe_tests::cluster::{Cluster, Setup, instrumented};
 use eunoe_tests::wait::{until, until_true};
 
-use super::scenario::{Scenario, in_seconds, start_cluster, string, until_gauge, until_ready};
+use crate::common::scenario::{Scenario, in_seconds, string};
+use crate::common::tenant::until_upgraded;
 use crate::faults::partition::leader;
+use crate::rights::{start_cluster, until_gauge};
 
 const HELD: &str = "LEGAL_HOLD";
 const REVIEW_DUE: &str = "eunoe_holds_review_due";
@@ -207,7 +209,7 @@ async fn held_messages_outlive_their_retention_period_while_a_neighbours_expire(
         ..Setup::default()
     })
     .await;
-    until_ready(&cluster).await;
+    until_upgraded(&cluster).await;
     let tenant = Scenario::new(&cluster, "retention");
     tenant.run("retention put short --messages 5").await;
     let held = tenant.create("anna", " --retention-class short").await;

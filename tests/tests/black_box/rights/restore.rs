@@ -5,7 +5,7 @@ use std::path::Path;
 use eunoe_tests::cluster::{Cluster, Setup};
 use eunoe_tests::wait::until_true;
 
-use super::tenant::{Tenant, until_upgraded};
+use crate::common::tenant::{Tenant, until_upgraded};
 use crate::erasure::SHORT_LEASE;
 use crate::restore::to_directory;
 use crate::restore::world::{HandOverProcess, NewNode};

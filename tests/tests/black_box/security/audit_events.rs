@@ -18,7 +18,7 @@ use tokio::time::timeout;
 
 use super::bad_calls::caller::{Address, Caller, Http, Identity};
 use super::bad_calls::issuer::Issuer;
-use crate::rights::tenant::Tenant;
+use crate::common::tenant::Tenant;
 use crate::transparency::receipts::{offline, path};
 
 /// It is also a valid name of a tenant.

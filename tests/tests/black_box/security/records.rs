@@ -11,8 +11,8 @@ use eunoe_client::types::{
 };
 use eunoe_tests::cluster::{Cluster, connect};
 
+use crate::common::tenant::record_consent;
 use crate::erasure::{PURPOSE, TENANT};
-use crate::rights::tenant::record_consent;
 
 /// A purpose that needs consent.
 pub(super) const OFFERS: &str = "offers";

@@ -2,9 +2,9 @@
 
 use std::fs;
 
+use crate::common::tenant::{POLICY, until_upgraded};
 use crate::compat::{Cli, OLDEST};
 use crate::erasure::{URGENT_REKEYS_ONLY, start};
-use crate::rights::tenant::{POLICY, until_upgraded};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make compat"]

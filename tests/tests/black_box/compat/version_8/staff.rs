@@ -4,9 +4,9 @@ use eunoe_client::input;
 use eunoe_client::types::ParticipantKind;
 use eunoe_tests::wait::until_true;
 
+use crate::common::tenant::until_upgraded;
 use crate::compat::data::ReleasedData;
 use crate::compat::{Cli, VERSION_8};
-use crate::rights::tenant::until_upgraded;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make compat"]

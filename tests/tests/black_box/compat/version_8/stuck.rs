@@ -1,8 +1,8 @@
 //! People whom the release left blocked without an open case.
 
+use crate::common::tenant::{POLICY, until_upgraded};
 use crate::compat::data::ReleasedData;
 use crate::compat::{Cli, VERSION_8};
-use crate::rights::tenant::{POLICY, until_upgraded};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make compat"]

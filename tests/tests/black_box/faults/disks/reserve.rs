@@ -4,8 +4,8 @@ use eunoe_tests::cluster::{Cluster, Setup};
 use eunoe_tests::wait::until_true;
 
 use super::{NODE, disks, start_on};
+use crate::common::tenant::{Tenant, until_upgraded};
 use crate::operations::quota::{assert_only_growth_is_refused, shop, upload};
-use crate::rights::tenant::{Tenant, until_upgraded};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]

@@ -22,9 +22,9 @@ use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
 use futures::TryStreamExt as _;
 use tokio::task::JoinHandle;
 
+use crate::common::tenant::{Tenant, record_consent, until_upgraded};
 use crate::erasure::{PURPOSE, erase, subject, visitor};
 use crate::load::Anomalies;
-use crate::rights::tenant::{Tenant, record_consent, until_upgraded};
 
 const TENANT: &str = "shop";
 const MARKETING: &str = "marketing";

@@ -6,8 +6,8 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use super::FailpointCluster;
-use crate::rights::scenario::in_seconds;
-use crate::rights::tenant::{Tenant, until_upgraded};
+use crate::common::scenario::in_seconds;
+use crate::common::tenant::{Tenant, until_upgraded};
 
 impl FailpointCluster {
     /// Runs `change` on a node that stops at `step` until `decision` has succeeded on another node. Returns the

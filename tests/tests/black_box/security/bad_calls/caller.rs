@@ -1,8 +1,6 @@
 //! Raw gRPC calls without the SDK. Each uses its own connection, and sends and receives raw bytes.
 
-use std::fs;
 use std::io;
-use std::path::Path;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -28,23 +26,7 @@ use tonic::codegen::http::uri::PathAndQuery;
 use tonic::{Request, Status, Streaming};
 use tower::util::BoxCloneSyncService;
 
-/// A certificate and its key, in PEM.
-#[derive(Clone)]
-pub(crate) struct Identity {
-    pub(crate) cert: Vec<u8>,
-    pub(crate) key: Vec<u8>,
-}
-
-impl Identity {
-    /// Loads the development cluster's identity for a role or a node.
-    pub(crate) fn of_cluster(tls: &Path, name: &str) -> Self {
-        let read = |extension: &str| fs::read(tls.join(format!("{name}.{extension}"))).unwrap();
-        Self {
-            cert: read("pem"),
-            key: read("key"),
-        }
-    }
-}
+pub(crate) use crate::common::certificates::Identity;
 
 /// A connection to a node, opened by the first call. Unlike tonic's channel it does not enforce deadlines, so
 /// any deadline error comes from the server.

@@ -13,8 +13,9 @@ use tonic_types::StatusExt as _;
 
 use super::caller::{Http, Identity};
 use super::chat;
-use super::world::{World, authority, issue, message, visitor};
+use super::world::{World, message, visitor};
 use super::{PURPOSE, TENANT};
+use crate::common::certificates::{authority, issue};
 
 /// Number of messages in the cancelled stream, and number of acks that are read before it is cancelled.
 const STREAMED: u64 = 20;

@@ -1,18 +1,18 @@
 //! A cluster with data that bad calls could corrupt.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use eunoe_client::erasure_types::{ErasureReason, RequestErasureRequest, Target};
 use eunoe_client::types::{MessageInput, Participant, ParticipantKind};
 use eunoe_client::{Client, input};
 use eunoe_tests::cluster::{Cluster, Setup};
-use rcgen::{CertificateParams, Issuer as Authority, KeyPair, SanType, date_time_ymd};
 use tempfile::TempDir;
 
 use super::caller::{Address, Caller, Identity};
 use super::issuer::Issuer;
 use super::{OTHER, PURPOSE, TENANT, revisions};
+use crate::common::certificates::{authority, issue};
 
 /// The limits that the tests exceed. The default for connections depends on the machine's memory.
 const LIMITS: &str = "tenant_messages_per_second = 100\nclient_connections_per_address = 1024";
@@ -143,24 +143,5 @@ impl World {
             authorization: Some(format!("Bearer {token}")),
             ..Caller::default()
         }
-    }
-}
-
-/// The cluster's certificate authority.
-pub(crate) fn authority(tls: &Path) -> Authority<'static, KeyPair> {
-    let read = |name: &str| fs::read_to_string(tls.join(name)).unwrap();
-    let key = KeyPair::from_pem(&read("ca.key")).unwrap();
-    Authority::from_ca_cert_pem(&read("ca.pem"), key).unwrap()
-}
-
-/// Issues a certificate that expires at the start of `year`.
-pub(crate) fn issue(authority: &Authority<'_, KeyPair>, uri: &str, year: i32) -> Identity {
-    let mut params = CertificateParams::default();
-    params.subject_alt_names = vec![SanType::URI(uri.try_into().unwrap())];
-    params.not_after = date_time_ymd(year, 1, 1);
-    let key = KeyPair::generate().unwrap();
-    Identity {
-        cert: params.signed_by(&key, authority).unwrap().pem().into_bytes(),
-        key: key.serialize_pem().into_bytes(),
     }
 }

@@ -1,0 +1,5 @@
+//! Retries, pages and threads.
+
+mod idempotency;
+mod lists;
+mod threads;

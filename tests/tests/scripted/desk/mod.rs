@@ -1,0 +1,7 @@
+//! The inbox, notes, searches and summaries of the support desk.
+
+mod access;
+mod history;
+mod inbox;
+mod search;
+mod summaries;

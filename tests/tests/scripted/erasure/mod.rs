@@ -1,0 +1,3 @@
+//! What an erasure covers, and who learns of it.
+
+mod scope;

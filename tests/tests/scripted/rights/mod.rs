@@ -1,0 +1,21 @@
+//! Policies, consent and the rights of data subjects, checked on every node.
+
+mod answering;
+mod attributes;
+mod consent;
+mod deferral;
+mod ending;
+mod erasure;
+mod export;
+mod finding;
+mod gate;
+mod identity;
+mod linking;
+mod policy;
+mod privacy_link;
+mod restriction;
+mod settling;
+mod starting;
+mod tenants;
+mod values;
+mod waiting;
