@@ -7,3 +7,7 @@
 pub mod history;
 pub mod oracle;
 pub mod world;
+
+/// The allocator of `eunoed`. Simulated nodes allocate as often as real ones, and the C library's is slower.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
