@@ -7,8 +7,10 @@ use tokio::time::Instant;
 /// Longer than any step takes on a busy machine. Only a failing test reaches this timeout.
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Interval between checks of the condition.
-const POLL: Duration = Duration::from_millis(50);
+/// The interval between checks of the condition grows with the wait, because a check may start a process or open a
+/// TLS connection.
+const POLL_MIN: Duration = Duration::from_millis(50);
+const POLL_MAX: Duration = Duration::from_millis(250);
 
 /// Calls `poll` until it returns a value, and returns that.
 ///
@@ -26,7 +28,7 @@ pub async fn until<T>(what: &str, mut poll: impl AsyncFnMut() -> Option<T>) -> T
             "timed out after {} s waiting until: {what}",
             WAIT_TIMEOUT.as_secs()
         );
-        tokio::time::sleep(POLL).await;
+        tokio::time::sleep((started.elapsed() / 10).clamp(POLL_MIN, POLL_MAX)).await;
     }
 }
 

@@ -1,5 +1,7 @@
 //! Signed node attestations for tests. Each node's key is derived from its id.
 
+use std::sync::OnceLock;
+
 use eunoe_core::control::{NodeAttestation, RegisterKeys};
 use eunoe_evidence::Attester;
 use eunoe_types::{NodeId, Realm};
@@ -7,8 +9,11 @@ use eunoe_types::{NodeId, Realm};
 /// Placeholder for a signature that is filled in later, or is deliberately absent.
 pub(crate) const UNSIGNED: [u8; 64] = [0; 64];
 
-fn attester(node: NodeId) -> Attester {
-    Attester::from_seed(&[node.0 as u8; 32])
+/// Deriving a key costs as much as a signature, and the property tests sign thousands of times.
+fn attester(node: NodeId) -> &'static Attester {
+    static ATTESTERS: [OnceLock<Attester>; 256] = [const { OnceLock::new() }; 256];
+    let seed = node.0 as u8;
+    ATTESTERS[usize::from(seed)].get_or_init(|| Attester::from_seed(&[seed; 32]))
 }
 
 /// Signs an attestation with the key of the node that it comes from.
