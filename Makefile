@@ -1,6 +1,6 @@
 # Each target runs a script in scripts/, which installs and builds what it needs.
 .DEFAULT_GOAL := help
-.PHONY: help build check dist test-dist demo chat test test-all test-k8s test-sdk test-web sim soak soak-disks upgrade compat reference lint bench bench-quick bench-peers fuzz proofs
+.PHONY: help build check dist test-dist demo chat test test-e2e test-sim test-all test-k8s test-sdk test-web sim soak soak-disks upgrade compat reference lint bench bench-quick bench-peers fuzz proofs
 
 help: ## List the targets
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 20
@@ -8,7 +8,7 @@ help: ## List the targets
 build: ## Build eunoed and eunoe
 	@scripts/build.sh
 
-check: ## Check formatting, clippy and the docs, and run the fast tests of the changed crates (BASE=commit)
+check: ## Check formatting, clippy and the docs, and run the fast tests of the changed crates and capabilities (BASE=commit)
 	@scripts/check.sh $(BASE)
 
 dist: ## Build a tarball, a Debian package and the chart in target/dist (EUNOE_BINARIES=DIR skips compiling)
@@ -23,10 +23,16 @@ demo: ## Import chats into three nodes, kill a leader, show erasure, consent and
 chat: ## Start a cluster, the example live chat and the console (EUNOE_BINARIES=DIR skips compiling)
 	@scripts/web/chat.sh
 
-test: ## Run the tests (TESTS='-p eunoe-core' selects a crate, TESTS=e11_ a name)
+test: ## Run the fast tests (TESTS='-p eunoe-core' selects a crate, TESTS=e11_ a name, from any tier)
 	@scripts/test.sh $(TESTS)
 
-test-all: ## Also run the slow tests: all multi-process clusters and injected bugs (TESTS=… selects)
+test-e2e: ## Run the other tests of real processes (TESTS=… selects)
+	@EUNOE_TESTS=e2e scripts/test.sh $(TESTS)
+
+test-sim: ## Run the simulator's sweeps and regression seeds, and the exhaustive models (TESTS=… selects)
+	@EUNOE_TESTS=sim scripts/test.sh $(TESTS)
+
+test-all: ## Run all three tiers, the slow tests and the injected bugs (TESTS=… selects)
 	@EUNOE_TESTS=all scripts/test.sh $(TESTS)
 
 test-k8s: ## Test the Helm chart on a local Kubernetes under load; needs root and cgroup v1 (STEPS=…)

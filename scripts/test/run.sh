@@ -34,6 +34,9 @@ if [ "${EUNOE_TESTS:-}" != all ] && selects 'evidence::it foreign::shell::p3_by_
 fi
 if selects 'tests::black_box'; then scripts/build.sh --bin eunoed-instrumented; fi
 
-# A cluster test takes one slot, and any other test two. Two cores run five clusters and one other test, or three others.
-export NEXTEST_TEST_THREADS="${NEXTEST_TEST_THREADS:-$((2 * $(nproc) + 3))}"
+# Most nodes of a test live for seconds, and would spend much of that clearing huge pages.
+# `make test-all` and the soak test keep the default.
+[ "${EUNOE_TESTS:-}" = all ] || export MIMALLOC_ALLOW_THP=0
+# Most tests wait more than they compute. The groups in .config/nextest.toml limit the others.
+export NEXTEST_TEST_THREADS="${NEXTEST_TEST_THREADS:-$((3 * $(nproc) + 2))}"
 scripts/tools/nextest.sh run --locked --no-fail-fast "${packages[@]}" "$@"

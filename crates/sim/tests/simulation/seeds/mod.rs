@@ -108,7 +108,9 @@ const REGRESSIONS_WIDE: &[(u64, &str)] = &[
     ),
 ];
 
-/// Seeds that always run, in addition to the regression seeds.
+/// The seeds of `make test`.
+const FEW: std::ops::Range<u64> = 1_030..1_034;
+/// Seeds that `make test-sim` always runs, in addition to the regression seeds.
 const ALWAYS: std::ops::Range<u64> = 1_000..1_030;
 /// Seeds that run until the rare events have occurred. Any change to the node can alter in which seed that happens.
 const UNTIL_COVERED: std::ops::Range<u64> = 3..100;
@@ -151,6 +153,11 @@ fn assert_no_violations(seeds: impl Iterator<Item = u64> + Send, options: Option
         }
     });
     coverage
+}
+
+#[test]
+fn a_few_seeds_pass() {
+    assert_no_violations(FEW, Options::default());
 }
 
 #[test]
