@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Checks a change: formatting, clippy, the repository's rules, wording, links, the generated pages, and the tests of
-# the crates that it touches, without the black-box tests and the slow ones. The change is everything that differs from
+# Checks a change: formatting, clippy, the repository's rules, wording, links, the generated pages, the fast tests of
+# the crates that it touches, and the scripted tests of its capabilities. The change is everything that differs from
 # the commit in the argument. The default is HEAD, or the commit before it if nothing is uncommitted.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -28,9 +28,15 @@ scripts/tools/clippy.sh
 export NEXTEST_STATUS_LEVEL=slow NEXTEST_NO_TESTS=pass
 if [ "${#packages[@]}" -gt 0 ]; then
     echo "testing ${packages[*]}"
-    scripts/test.sh "${packages[@]/#/--package=}" --filterset 'not (package(eunoe-tests) and kind(test))'
+    scripts/test.sh "${packages[@]/#/--package=}" \
+        --filterset "($(scripts/test/tier.sh fast)) & not (package(eunoe-tests) & kind(test))"
 fi
 scripts/test.sh --package eunoe-tests --test repository
+capabilities="$(xargs -d '\n' scripts/test/capabilities.sh <<<"$changed" | paste -sd '|')"
+if [ -n "$capabilities" ]; then
+    echo "running the scripted tests of $capabilities"
+    scripts/test.sh --package eunoe-tests --test scripted --filterset "test(/^($capabilities)::/)"
+fi
 
 # Two pages come from the programs, which are slow to build. They are checked if their inputs have changed.
 programs=()
