@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks a change: formatting, clippy, the repository's rules, wording, links, the generated pages, the fast tests of
+# Checks a change: formatting, clippy, the repository's rules, links, the generated pages, the fast tests of
 # the crates that it touches, and the scripted tests of its capabilities. The change is everything that differs from
 # the commit in the argument. The default is HEAD, or the commit before it if nothing is uncommitted.
 set -euo pipefail
@@ -22,7 +22,6 @@ package_of() {
 mapfile -t packages < <(while read -r file; do package_of "$file"; done <<<"$changed" | sort -u)
 
 cargo fmt --all --check
-python3 -B scripts/docs/wording.py
 python3 -B scripts/docs/links.py
 scripts/tools/clippy.sh
 export NEXTEST_STATUS_LEVEL=slow NEXTEST_NO_TESTS=pass

@@ -202,7 +202,6 @@ request="$(json 'd["request"]' <"$dir/destroyed.json")"
 eunoe erasure show --tenant demo "$request" >"$dir/shown.json"
 # The data is now unreadable. The nodes purge the ciphertext from their files later, within the purge
 # deadline.
-# wording: fixed (`leg` is a JSON field)
 complete='d["status"] == "DESTROYED" and d["keys_left"] == 0 and all(leg["state"] == "DONE" for leg in d["legs"] if leg["leg"] != "FILES")'
 [ "$(json "$complete" <"$dir/shown.json")" = True ] || fail "the erasure is not complete: $(cat "$dir/shown.json")"
 shown="$(json '"{status}({grade}), {keys} keys, missing nodes {missing}".format(**d)' <"$dir/shown.json")"

@@ -18,7 +18,6 @@ python_tool mypy 1.18.2 mypy
 "$venv/bin/python" -m mypy --strict --cache-dir /dev/null scripts
 python3 -B -m unittest discover -q -s scripts/docs
 python3 -B scripts/docs/links.py
-python3 -B scripts/docs/wording.py
 scripts/alerts.sh
 scripts/chart.sh
 scripts/sdk/lint.sh

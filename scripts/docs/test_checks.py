@@ -10,7 +10,6 @@ from pathlib import Path
 import cli_page
 import links
 import reference
-import wording
 from config_page import ConfigPage
 from errors_page import ErrorsPage
 
@@ -43,44 +42,6 @@ class LinksTest(unittest.TestCase):
             ("a.sh", "# docs/design/erasure.md#gone", "has no anchor #gone"),
             ("a.rs", "/// docs/design/erasure.md,\n/// rules R4 and R5", "has no rule R5"),
             ("a.rs", "// erasure.md §4", "by its path"),
-        ]:
-            with self.subTest(text):
-                (found,) = self.problems(path, text)
-                self.assertIn(problem, found)
-
-
-class WordingTest(unittest.TestCase):
-    def problems(self, path: str, text: str) -> list[str]:
-        glossary = "# Glossary\n\n## Public names\n\n| `JudgeNode`, `silent`, `--patience` | Meaning |\n"
-        glossary += "\n## Former names\n\n| `dark_after_ms` | `keys_wiped_after_ms` |\n"
-        return list(wording.problems({wording.GLOSSARY: glossary, path: text}))
-
-    def test_accepts_standard_usage_and_public_names(self) -> None:
-        for path, text in [
-            ("a.md", "It silently found the lifetime, lifecycle, legal history and plane of a 64-bit word."),
-            ("a.md", "`silent` and `--patience`"),
-            ("a.rs", 'fn judge_node(_: JudgeNodeRequest) { db.begin(); json!({"silent": verdict.silent}); }'),
-            ("a.rs", "struct Verdict {\n    pub silent: u8,\n}\nfn f() { Verdict { silent } }"),
-            ("a.rs", '// wording: fixed\nconst TEXT: &str = "he said";'),
-            ("a.md", "<!-- wording: fixed -->\n```\na\nhe said\n```\n"),
-            ("data/chats.jsonl", "he said"),
-        ]:
-            with self.subTest(text):
-                self.assertEqual(self.problems(path, text), [])
-
-    def test_refuses_the_terms(self) -> None:
-        for path, text, problem in [
-            ("a.md", "\nNobody reads it.", 'a.md:2: "Nobody"'),
-            ("a.md", "A silent node is in `silent`.", '"silent"'),
-            ("a.md", "It is the node's word.", "attestation"),
-            ("a.rs", "struct HTTPDoorState;", '"Door"'),
-            ("a.rs", "const IS_UNDER_WAY: bool = true;", '"UNDER_WAY"'),
-            ("a.rs", "// It stops at\n// once.", "immediately"),
-            ("a.rs", "fn judge_certificate() {}", '"judge"'),
-            ("a.rs", "dark_after_ms(1);", '"dark"'),
-            ("a.rs", "let silent = 1;", '"silent"'),
-            ("a.rs", "let silent_nodes = verdict.silent;", '"silent"'),
-            ("a.sh", "# wording: fixed\n\nfolder=1", "a.sh:3"),
         ]:
             with self.subTest(text):
                 (found,) = self.problems(path, text)

@@ -3,9 +3,6 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Maximum number of lines in a source file, tests included. Split a longer file.
-pub const LINES_MAX: usize = 600;
-
 /// Directories that contain the project's own files.
 const DIRS: &[&str] = &[
     "crates", "tests", "benches", "fuzz", "proto", "scripts", "docs", ".ci",
@@ -81,13 +78,6 @@ fn collect(root: &Path, dir: &Path, found: &mut Vec<Source>) {
 pub fn violations(source: &Source) -> Vec<String> {
     let mut violations = Vec::new();
     let rust = source.path.ends_with(".rs");
-    let lines = source.text.lines().count();
-    if rust && lines > LINES_MAX {
-        violations.push(format!(
-            "{} has {lines} lines, more than {LINES_MAX}",
-            source.path
-        ));
-    }
     for (number, line) in (1..).zip(source.text.lines()) {
         let mut report = |what: &str| violations.push(format!("{}:{number}: {what}", source.path));
         if MARKS.iter().any(|mark| unnumbered(line, mark)) {

@@ -220,13 +220,13 @@ mod tests {
             Arguments::command().try_get_matches_from(words).unwrap()
         };
         for (line, former, current) in [
-            ("audit NAME key --policy p --log l", "convict", "disprove"), // wording: fixed
+            ("audit NAME key --policy p --log l", "convict", "disprove"),
             (
                 "audit monitor l --policy p NAME s --acknowledge",
                 "--remember",
                 "--state",
             ),
-            ("import file NAME 5", "--patience", "--timeout"), // wording: fixed
+            ("import file NAME 5", "--patience", "--timeout"),
             ("cluster NAME 1500", "within", "distance-limit"),
             (
                 "cluster NAME us --on scc --evidence e",

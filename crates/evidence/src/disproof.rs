@@ -117,7 +117,6 @@ impl LeakScanner {
 
     /// The former name of [`Self::scan`].
     #[doc(hidden)]
-    // wording: fixed
     pub fn look_at(&mut self, index: u64, entry: &[u8]) -> Result<(), JsonError> {
         self.scan(index, entry)
     }

@@ -58,7 +58,6 @@ impl Frontier {
 
     /// The former name of [`Self::append_with`].
     #[doc(hidden)]
-    // wording: fixed
     pub fn append_and_tell(&mut self, leaf: Hash, on_subtree: impl FnMut(u32, u64, &Hash)) {
         self.append_with(leaf, on_subtree);
     }

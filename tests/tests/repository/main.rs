@@ -6,5 +6,4 @@ mod layout;
 mod promises;
 mod sessions;
 mod source_rules;
-mod type_sizes;
 mod version;

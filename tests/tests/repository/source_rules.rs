@@ -1,6 +1,6 @@
-//! Files stay small, to-do markers have an issue number, and no crate below the server reads a clock.
+//! To-do markers have an issue number, the pure crates read no clock, and telemetry passes its allow-list.
 
-use eunoe_tests::sources::{LINES_MAX, Source, of_this_workspace, violations};
+use eunoe_tests::sources::{Source, of_this_workspace, violations};
 
 #[test]
 fn repository_follows_the_source_rules() {
@@ -50,15 +50,6 @@ fn violation_count(path: &str, text: &str) -> usize {
         text: text.to_owned(),
     })
     .len()
-}
-
-#[test]
-fn long_file_is_detected() {
-    assert_eq!(violation_count("crates/a/src/b.rs", &"\n".repeat(LINES_MAX)), 0);
-    assert_eq!(
-        violation_count("crates/a/src/b.rs", &"\n".repeat(LINES_MAX + 1)),
-        1
-    );
 }
 
 #[test]

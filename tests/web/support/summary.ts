@@ -5,7 +5,6 @@ export default class Summary implements Reporter {
   #suite: Suite | undefined;
   #errors = 0;
 
-  // wording: fixed (Playwright names the method)
   onBegin(_config: FullConfig, suite: Suite) {
     this.#suite = suite;
   }

@@ -194,7 +194,6 @@ impl Policy {
 
     /// The former name of [`Self::accepts_attestations_only`].
     #[doc(hidden)]
-    // wording: fixed
     pub fn takes_own_words_only(&self) -> bool {
         self.accepts_attestations_only()
     }

@@ -48,7 +48,6 @@ pub(crate) const MESSAGES: &[Reader] = &[
         })
     }),
     ("cosign", |bytes| read(bytes, |_: proto::CosignRequest| true)),
-    // wording: fixed
     ("judge", |bytes| {
         read(bytes, |request: proto::JudgeNodeRequest| {
             crate::tls::read_candidate(&request.certificate, REALM).is_ok()

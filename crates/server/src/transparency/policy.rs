@@ -44,6 +44,5 @@ pub(super) fn policy(
         return Ok(policy + "quorum nodes\n");
     }
     policy += &format!("group witnesses {}{names}\n", audit.quorum);
-    // wording: fixed
     Ok(policy + "group everybody all nodes witnesses\nquorum everybody\n")
 }

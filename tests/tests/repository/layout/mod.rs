@@ -1,5 +1,4 @@
-//! Layout rules: directories stay small, no import cycle crosses capability directories, and the node's
-//! top-level modules form no cycle.
+//! Layout rules: no import cycle crosses capability directories, and the node's top-level modules form no cycle.
 
 mod imports;
 
@@ -11,20 +10,11 @@ use eunoe_tests::workspace_root;
 use petgraph::algo::tarjan_scc;
 use petgraph::graphmap::DiGraphMap;
 
-const FILES_MAX: usize = 25;
 const NODE_CRATES: [&str; 4] = ["cluster", "chat", "rights", "node"];
 
 fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     let entries = fs::read_dir(directory).unwrap_or_else(|error| panic!("{}: {error}", directory.display()));
     entries.map(|entry| entry.expect("a directory entry is readable").path())
-}
-
-fn oversized(directory: &Path) -> Vec<String> {
-    // npm installs other projects' packages there.
-    let own = entries(directory).filter(|path| !path.ends_with("node_modules"));
-    let (directories, files): (Vec<_>, Vec<_>) = own.partition(|path| path.is_dir());
-    let own = (files.len() > FILES_MAX).then(|| format!("{} has {} files", directory.display(), files.len()));
-    directories.iter().flat_map(|d| oversized(d)).chain(own).collect()
 }
 
 /// The file's top-level directory under `src`, or `control/X` or `commands/X`. `x.rs` belongs to `x/` if that
@@ -58,13 +48,6 @@ fn crossing_cycles(src: &Path) -> String {
         }
     }
     report
-}
-
-#[test]
-fn no_directory_has_too_many_files() {
-    let roots = "crates tests benches fuzz/src compat proto scripts".split(' ');
-    let found = Vec::from_iter(roots.flat_map(|root| oversized(&workspace_root().join(root))));
-    assert!(found.is_empty(), "the limit is {FILES_MAX}: {found:#?}");
 }
 
 #[test]

@@ -32,7 +32,7 @@ pub(crate) enum AuditCommand {
     /// key may be compromised. Witnesses must be reconfigured with the new key
     ReplaceKey,
     /// Check a leaked key or root against a log or receipt that claims it was destroyed. Works offline
-    #[command(alias = "convict")] // wording: fixed
+    #[command(alias = "convict")]
     Disprove(DisproofArgs),
 }
 

@@ -76,7 +76,6 @@ fn a_fork_acknowledged_in_an_earlier_release_hides_no_other_fork() {
     let root = u64::from_be_bytes([a, b, c, d, e, f, g, h]);
     let problem =
         "the first 3 entries are others than those of a checkpoint that was seen: the log is forked";
-    // wording: fixed
     let line = format!("acknowledged entry 2: {problem}; here their root begins with {root:016x}\n");
     save_alarms(&auditor, &line);
     for _ in 0..2 {

@@ -15,7 +15,6 @@ pub(super) fn old_text(alarm: &Alarm, root: Option<&Hash>) -> String {
     })
 }
 
-#[allow(clippy::too_many_lines, reason = "one text for each problem")]
 fn problem_text(problem: &Problem) -> String {
     let of_key = |key: &[u8; 32], rest: &str| format!("the key of commitment {} {rest}", hex(key));
     match problem {

@@ -32,10 +32,6 @@ pub(super) struct ExposureModel {
 
 impl ExposureModel {
     /// Updates the model with a command and its reply. `before` is the state before the command.
-    #[expect(
-        clippy::too_many_lines,
-        reason = "it lists every command, so that a new one must be classified"
-    )]
     pub(super) fn observe(&mut self, before: &Rows, command: &Command<'_>, reply: &Reply) {
         if *reply != Reply::Done {
             return;
