@@ -38,7 +38,8 @@ pub(crate) async fn create(client: &Client, count: usize) -> Result<Vec<String>,
         let request = input::support(number.to_string(), visitor(number), PURPOSE);
         let id = client.create_conversation(request).await?.conversation.id;
         if number % PROGRESS == PROGRESS - 1 {
-            let (done, seconds) = (number + 1, started.elapsed().as_secs_f64());
+            let done = number + 1;
+            let seconds = started.elapsed().as_secs_f64();
             let rate = done as f64 / seconds;
             eprintln!("{done} of {count} conversations are created, {rate:.0} per second");
         }

@@ -54,8 +54,10 @@ pub(crate) async fn run(cluster: &Cluster, client: &Client, ids: &[String]) -> R
     ];
     print(people, &phases);
     let [alone, idle, ..] = &phases;
-    let (count, cost) = (quiet.len().max(1) as f64, alone.spent.without(idle.spent));
-    let (cpu_ms, log_kb) = (ms(cost.cpu) / count, cost.written as f64 / 1e3 / count);
+    let count = quiet.len().max(1) as f64;
+    let cost = alone.spent.without(idle.spent);
+    let cpu_ms = ms(cost.cpu) / count;
+    let log_kb = cost.written as f64 / 1e3 / count;
     println!(
         "\nEach of the {} erasures without load took {cpu_ms:.1} ms of CPU, {log_kb:.1} KB of log and \
          {:.1} syncs across all nodes, excluding idle work.",
@@ -209,7 +211,8 @@ fn print(people: usize, phases: &[Phase]) {
     println!("|---|---|---|---|---|---|");
     for phase in phases {
         let appends = phase.appended.as_ref().map(|appended| {
-            let (per_second, slowest) = (appended.per_second(), ms(appended.slowest));
+            let per_second = appended.per_second();
+            let slowest = ms(appended.slowest);
             format!("{per_second:.0} | {slowest:.0} | {}", appended.errors)
         });
         println!(

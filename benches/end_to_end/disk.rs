@@ -23,7 +23,8 @@ pub(crate) async fn run(cluster: &mut Cluster) -> Result<Value, Box<dyn Error>> 
         let ids = conversations(&client).await?;
         cases::fill(&client, &ids, &cases::text(0)[..bytes], EACH).await?;
         drop(client);
-        let (after, messages) = (cluster.while_stopped(state_bytes).await?, EACH * ids.len() as u64);
+        let after = cluster.while_stopped(state_bytes).await?;
+        let messages = EACH * ids.len() as u64;
         let each = after.saturating_sub(before) as f64 / NODES as f64 / messages as f64;
         println!("| {bytes} | {messages} | {each:.0} |");
         rows.push(json!({ "text_bytes": bytes, "messages": messages, "state_bytes": each }));

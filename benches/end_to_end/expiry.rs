@@ -53,7 +53,8 @@ pub(crate) async fn run(
          → purged from all files s | appends/s alone | during the purge |"
     );
     println!("|---|---|---|---|---|---|---|---|");
-    let (mut expired, mut days) = (0, Vec::new());
+    let mut expired = 0;
+    let mut days = Vec::new();
     for messages in [setting("EUNOE_BENCH_MESSAGES", MANY), FEW] {
         if expired > 0 {
             // Expire the previous load's day unmeasured, so that the next day holds only the messages written
@@ -113,8 +114,10 @@ impl Day {
         let seconds = |from, to| between(from, to).unwrap_or_default().as_secs_f64();
         let destroyed = seconds(&erasure.fence_time, &erasure.destroy_time);
         let purged = seconds(&erasure.rekey_time, &erasure.purge_time);
-        let (cpu_ms, log_kb) = (ms(self.spent.cpu), self.spent.written as f64 / 1e3);
-        let (alone, during_purge) = (self.alone.per_second(), self.during_purge.per_second());
+        let cpu_ms = ms(self.spent.cpu);
+        let log_kb = self.spent.written as f64 / 1e3;
+        let alone = self.alone.per_second();
+        let during_purge = self.during_purge.per_second();
         println!(
             "| {} | {} | {cpu_ms:.0} | {log_kb:.1} | {destroyed:.1} | {purged:.1} | {alone:.0} | {during_purge:.0} |",
             self.messages, erasure.keys

@@ -47,7 +47,8 @@ struct Row {
 /// Stores and exports both people.
 pub(crate) async fn run(record: &mut Record) -> Result<(), Box<dyn Error>> {
     let each = (setting("EUNOE_BENCH_MESSAGES", MESSAGES) / CONVERSATIONS / 10).max(1);
-    let (few, many) = (each * CONVERSATIONS, each * CONVERSATIONS * 10);
+    let few = each * CONVERSATIONS;
+    let many = each * CONVERSATIONS * 10;
     let node = SingleNode::create(SETTINGS).await;
     let process = node.start().await?;
     let client = process.client("platform", TENANT).await?;
@@ -61,7 +62,8 @@ pub(crate) async fn run(record: &mut Record) -> Result<(), Box<dyn Error>> {
     let process = node.start().await?;
     tokio::time::sleep(SETTLE).await;
     process.stop();
-    let (small, large) = (measure(&node, few).await?, measure(&node, many).await?);
+    let small = measure(&node, few).await?;
+    let large = measure(&node, many).await?;
     print(&small, &large);
     record.add("export", json!([small.figures(), large.figures()]))?;
     let grew = |small: f64, large: f64| large > small * NOISE_FACTOR + NOISE_MB;
@@ -117,7 +119,8 @@ fn export(process: &NodeProcess<'_>, messages: usize) -> Result<(u64, u64), Box<
         .arg(process.dir().join("context.toml"))
         .stdout(Stdio::piped())
         .spawn()?;
-    let (mut cli_peak, mut node_peak) = (0, 0);
+    let mut cli_peak = 0;
+    let mut node_peak = 0;
     while cli.try_wait()?.is_none() {
         // A process that has just exited reports no memory.
         cli_peak = cli_peak.max(status_bytes(cli.id(), "VmHWM").unwrap_or_default());
@@ -153,7 +156,8 @@ fn print(small: &Row, large: &Row) {
     println!("\n| messages | {} | {} | ratio |", small.messages, large.messages);
     println!("|---|--:|--:|--:|");
     let line = |name: &str, of: fn(&Row) -> f64| {
-        let (small, large) = (of(small), of(large));
+        let small = of(small);
+        let large = of(large);
         println!("| {name} | {small:.1} | {large:.1} | {:.2} |", large / small);
     };
     line("messages per second", |row| row.per_second);

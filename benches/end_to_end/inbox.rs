@@ -41,14 +41,18 @@ pub(crate) async fn run(record: &mut Record) -> Outcome<()> {
     let clients = [small_client, large_client];
     // Fills the caches.
     measure(&clients, 10).await?;
-    let (mut smalls, mut larges, mut ratios) = (Vec::<f64>::new(), Vec::<f64>::new(), Vec::new());
+    let mut smalls = Vec::<f64>::new();
+    let mut larges = Vec::<f64>::new();
+    let mut ratios = Vec::new();
     for _ in 0..setting("EUNOE_BENCH_ROUNDS", ROUNDS).max(1) {
         let [small_ms, large_ms] = measure(&clients, setting("EUNOE_BENCH_CALLS", CALLS).max(1)).await?;
         smalls.extend(&small_ms);
         larges.extend(&large_ms);
         ratios.push(median(large_ms) / median(small_ms));
     }
-    let (small_ms, large_ms, (lowest, highest)) = (median(smalls), median(larges), range(&ratios));
+    let small_ms = median(smalls);
+    let large_ms = median(larges);
+    let (lowest, highest) = range(&ratios);
     let ratio = large_ms / small_ms;
     print(&format!(
         "\n| conversations | {SMALL} | {large} | ratio | lowest and highest round |\n|---|--:|--:|--:|--:|\n\

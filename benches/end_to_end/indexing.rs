@@ -25,7 +25,8 @@ pub(crate) async fn run(record: &mut Record) -> Outcome<()> {
     let plain = plain_node.start_counted().await?;
     let indexed_node = SingleNode::create("").await;
     let mut processes = [plain, indexed_node.start_counted().await?];
-    let (mut figures, mut is_within_limit) = (Vec::new(), true);
+    let mut figures = Vec::new();
+    let mut is_within_limit = true;
     print(
         "\n| agents | instructions per append without the index | with | ratio | lowest and highest round |\n\
          |--:|--:|--:|--:|--:|",
@@ -39,7 +40,9 @@ pub(crate) async fn run(record: &mut Record) -> Outcome<()> {
         let [without, with] = measure(&mut processes, &writers).await?;
         let ratios: Vec<f64> = with.iter().zip(&without).map(|(own, base)| own / base).collect();
         let (lowest, highest) = range(&ratios);
-        let (without, with, ratio) = (median(without), median(with), median(ratios));
+        let without = median(without);
+        let with = median(with);
+        let ratio = median(ratios);
         print(&format!(
             "| {agents} | {without:.0} | {with:.0} | {ratio:.3} | {lowest:.3} to {highest:.3} |"
         ));
@@ -65,7 +68,8 @@ async fn measure(processes: &mut [NodeProcess<'_>; 2], writers: &[Writer; 2]) ->
     let mut counts = [Vec::new(), Vec::new()];
     for round in 0..setting("EUNOE_BENCH_ROUNDS", ROUNDS).max(1) {
         for turn in [round % 2, (round + 1) % 2] {
-            let (process, work) = (&mut processes[turn], writers[turn].repeat(calls));
+            let process = &mut processes[turn];
+            let work = writers[turn].repeat(calls);
             let idle_rate = process.idle_rate().await?;
             counts[turn].push(process.instructions_of(idle_rate, work).await? / calls as f64);
         }

@@ -119,7 +119,8 @@ pub(crate) async fn run(record: &mut Record, length: Duration) -> Outcome<()> {
         let mut rates = [Vec::new(), Vec::new()];
         for round in 0..setting("EUNOE_BENCH_ROUNDS", ROUNDS).clamp(1, PURPOSES - 1) {
             for turn in [round % 2, (round + 1) % 2] {
-                let ((client, dpo), started) = (&tenants[turn], Instant::now());
+                let (client, dpo) = &tenants[turn];
+                let started = Instant::now();
                 let pages = match is_repeated {
                     true => {
                         Case::Page(IN_FLIGHT)
@@ -143,7 +144,9 @@ pub(crate) async fn run(record: &mut Record, length: Duration) -> Outcome<()> {
             .map(|(with, without)| with / without)
             .collect();
         ratios.sort_by(f64::total_cmp);
-        let (lowest, highest, [without, with]) = (ratios[0], ratios[ratios.len() - 1], rates.map(median));
+        let lowest = ratios[0];
+        let highest = ratios[ratios.len() - 1];
+        let [without, with] = rates.map(median);
         let ratio = median(ratios);
         print(&format!(
             "| {label} | {without:.0} | {with:.0} | {ratio:.3} | {lowest:.3} to {highest:.3} |"
@@ -172,7 +175,8 @@ async fn breach(cluster: &Cluster, record: &mut Record) -> Outcome<()> {
         ..Default::default()
     };
     let id = dpo.open_breach(request).await?.breach.unwrap_or_default().id;
-    let (started, mut rows) = (Instant::now(), 0);
+    let started = Instant::now();
+    let mut rows = 0;
     let report = dpo.breach_report(&id, |scanned| rows = scanned).await?;
     let seconds = started.elapsed().as_secs_f64();
     if report.subjects != people as u64 || rows < (people * PURPOSES) as u64 {

@@ -32,12 +32,14 @@ pub(crate) async fn run(record: &mut Record) -> Outcome<()> {
     let messages = setting("EUNOE_BENCH_MESSAGES", MESSAGES);
     let node = SingleNode::create("memory_bytes = 1073741824").await;
     let process = node.start().await?;
-    let (mut rows, mut started) = (Vec::new(), Instant::now());
+    let mut rows = Vec::new();
+    let mut started = Instant::now();
     print(&format!(
         "\n| {messages} messages, after | s | peak MiB |\n|---|--:|--:|"
     ));
     let mut note = |step: &str| -> Outcome<u64> {
-        let (peak, seconds) = (status_bytes(process.pid(), "VmHWM")?, started.elapsed().as_secs());
+        let peak = status_bytes(process.pid(), "VmHWM")?;
+        let seconds = started.elapsed().as_secs();
         print(&format!("| {step} | {seconds} | {} |", peak >> 20));
         rows.push(json!({ "step": step, "seconds": seconds, "peak_bytes": peak }));
         started = Instant::now();
@@ -94,7 +96,8 @@ fn import(process: &NodeProcess<'_>, messages: usize) -> Outcome<()> {
 
 /// Returns the conversation of each hit, from all pages.
 async fn search(client: &Client, word: &str) -> Outcome<Vec<String>> {
-    let (mut page_token, mut ids) = (String::new(), Vec::new());
+    let mut page_token = String::new();
+    let mut ids = Vec::new();
     loop {
         let request = SearchMessagesRequest {
             query: word.into(),

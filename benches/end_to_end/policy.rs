@@ -50,7 +50,8 @@ pub(crate) async fn run(record: &mut Record) -> Result<(), Box<dyn Error>> {
     for (name, basis) in TENANTS {
         tenants.push(Tenant::create(&process, name, basis).await?);
     }
-    let (mut figures, mut is_within_limit) = (Vec::new(), true);
+    let mut figures = Vec::new();
+    let mut is_within_limit = true;
     print(
         "\n| call | tenant | instructions | × baseline | lowest and highest round |\n|---|---|--:|--:|--:|",
     );
@@ -59,7 +60,8 @@ pub(crate) async fn run(record: &mut Record) -> Result<(), Box<dyn Error>> {
         for ((name, basis), own) in TENANTS.into_iter().zip(&counts) {
             let ratios: Vec<f64> = own.iter().zip(&counts[0]).map(|(own, base)| own / base).collect();
             let (lowest, highest) = range(&ratios);
-            let (instructions, ratio) = (median(own.clone()), median(ratios));
+            let instructions = median(own.clone());
+            let ratio = median(ratios);
             print(&format!(
                 "| {label} | {name} | {instructions:.0} | {ratio:.3} | {lowest:.3} to {highest:.3} |"
             ));

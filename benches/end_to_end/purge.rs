@@ -49,11 +49,14 @@ pub(crate) async fn run(record: &mut Record) -> Result<(), Box<dyn Error>> {
     let mut rows = Vec::new();
     for person in 0..ERASURES {
         tokio::time::sleep(SETTLE).await;
-        let (before, written, started) = (cluster.counters().await?, written_mb(&cluster)?, Instant::now());
+        let before = cluster.counters().await?;
+        let written = written_mb(&cluster)?;
+        let started = Instant::now();
         erase(&client, &[name(person)]).await?;
         wait_for(&client, |erasures| erasures.iter().all(is_purged).then_some(())).await?;
         let cpu = (cluster.counters().await? - before).cpu.as_secs_f64();
-        let (seconds, written) = (started.elapsed().as_secs_f64(), written_mb(&cluster)? - written);
+        let seconds = started.elapsed().as_secs_f64();
+        let written = written_mb(&cluster)? - written;
         println!("| {} | {seconds:.1} | {cpu:.1} | {written:.1} |", person + 1);
         rows.push(json!({ "seconds": seconds, "cpu_s": cpu, "written_mb_per_node": written }));
     }

@@ -48,21 +48,25 @@ pub(crate) async fn run(record: &mut Record) -> Outcome<()> {
 
 /// Fills a node with conversations of `each` messages, searches them, and prints a row.
 async fn measure(process: &NodeProcess<'_>, conversations: usize, each: usize) -> Outcome<Value> {
-    let (client, messages) = (process.client("platform", TENANT).await?, conversations * each);
+    let client = process.client("platform", TENANT).await?;
+    let messages = conversations * each;
     let oldest = fill(&client, conversations, each).await?;
     desk::build_index(&client).await?;
     tokio::time::sleep(SETTLE).await;
     // Fills the caches.
     let calls = search(&client, &oldest).await?;
-    let (mut wall_rates, mut cpu_rates) = (Vec::new(), Vec::new());
+    let mut wall_rates = Vec::new();
+    let mut cpu_rates = Vec::new();
     for _ in 0..setting("EUNOE_BENCH_ROUNDS", ROUNDS).max(1) {
-        let (before, started) = (cpu(process.pid())?, Instant::now());
+        let before = cpu(process.pid())?;
+        let started = Instant::now();
         search(&client, &oldest).await?;
         wall_rates.push(messages as f64 / started.elapsed().as_secs_f64());
         cpu_rates.push(messages as f64 / (cpu(process.pid())? - before).as_secs_f64());
     }
     let (lowest, highest) = range(&cpu_rates);
-    let (per_second, per_cpu_second) = (median(wall_rates), median(cpu_rates));
+    let per_second = median(wall_rates);
+    let per_cpu_second = median(cpu_rates);
     print(&format!(
         "| {conversations} | {messages} | {calls} | {per_second:.0} | {per_cpu_second:.0} | {:.2} \
          | {lowest:.0} to {highest:.0} |",
@@ -79,7 +83,8 @@ async fn measure(process: &NodeProcess<'_>, conversations: usize, each: usize) -
 
 /// Stores the messages, and returns the id of the conversation that starts with the oldest.
 async fn fill(client: &Client, conversations: usize, each: usize) -> Outcome<String> {
-    let (ids, messages) = (desk::create(client, conversations).await?, conversations * each);
+    let ids = desk::create(client, conversations).await?;
+    let messages = conversations * each;
     let text = format!("Could you look whether my {WORD} has been sent?");
     let oldest = input::text_message(&ids[0], desk::visitor(0), PURPOSE, text);
     client.append(oldest).await?;
@@ -94,7 +99,9 @@ async fn fill(client: &Client, conversations: usize, each: usize) -> Outcome<Str
 
 /// Reads all pages of the search, checks that they contain just the oldest message, and returns their number.
 async fn search(client: &Client, oldest: &str) -> Outcome<usize> {
-    let (mut page_token, mut hits, mut calls) = (String::new(), Vec::new(), 0);
+    let mut page_token = String::new();
+    let mut hits = Vec::new();
+    let mut calls = 0;
     loop {
         let request = SearchMessagesRequest {
             query: WORD.into(),

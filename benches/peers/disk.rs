@@ -66,7 +66,8 @@ impl Files {
 
 fn bytes(nodes: &[PathBuf], log: Option<&str>) -> Result<Bytes, Failure> {
     let size = |dir: &Path| disk_bytes(dir).map_err(|error| error.to_string());
-    let (mut all, mut logs) = (0, 0);
+    let mut all = 0;
+    let mut logs = 0;
     for node in nodes {
         all += size(node)?;
         if let Some(log) = log {

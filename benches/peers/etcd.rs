@@ -81,11 +81,10 @@ impl Etcd {
             .collect();
         let mut servers = Vec::with_capacity(NODES);
         for node in 0..NODES {
-            let (client, peer) = (clients[node], peers[node]);
-            let (client, peer) = (
-                format!("http://127.0.0.1:{client}"),
-                format!("http://127.0.0.1:{peer}"),
-            );
+            let client = clients[node];
+            let peer = peers[node];
+            let client = format!("http://127.0.0.1:{client}");
+            let peer = format!("http://127.0.0.1:{peer}");
             servers.push(Server::start(
                 Command::new(&program)
                     .args(["--name", &format!("n{node}"), "--data-dir"])

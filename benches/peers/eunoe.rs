@@ -146,7 +146,8 @@ async fn contents(client: &Client, ids: &[String]) -> Result<Vec<Contents>, Fail
             page_size: FULL_PAGE,
             ..all
         });
-        let (mut messages, mut digest) = (0, DefaultHasher::new());
+        let mut messages = 0;
+        let mut digest = DefaultHasher::new();
         while let Some(page) = pages.next_page().await? {
             for message in page.messages {
                 messages += 1;

@@ -67,7 +67,8 @@ async fn main() -> Result<(), Failure> {
             .await
             .map_err(|it| it.to_string())?;
     }
-    let (mut report, mut eunoe) = (Report::default(), None);
+    let mut report = Report::default();
+    let mut eunoe = None;
     if plan.includes(Part::Calls) {
         let eunoe = eunoe.insert(Eunoe::start(plan.data_groups).await?);
         report = Box::pin(compare_calls(eunoe, &plan, &mut record)).await?;
@@ -84,7 +85,8 @@ async fn main() -> Result<(), Failure> {
 
 /// Runs the appends and pages on all systems, and prints their tables.
 async fn compare_calls(eunoe: &Eunoe, plan: &Plan, record: &mut Record) -> Result<Report, Failure> {
-    let (rounds, length) = (plan.rounds, plan.length);
+    let rounds = plan.rounds;
+    let length = plan.length;
     let dir = tempfile::Builder::new().prefix("eunoe-peers-").tempdir()?;
     let etcd = Etcd::start(dir.path()).await?;
     let nats = Nats::start(dir.path()).await?;

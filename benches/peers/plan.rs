@@ -99,7 +99,8 @@ impl Plan {
 
     /// How the live chat differs from what its targets assume.
     pub(crate) fn live_shortfalls(&self) -> Vec<String> {
-        let (conversations, seconds) = (self.conversations, self.round_length.as_secs());
+        let conversations = self.conversations;
+        let seconds = self.round_length.as_secs();
         let is_short = self.rounds < ROUNDS || seconds < ROUND_SECONDS as u64;
         let is_tuned = self.data_groups != DATA_GROUPS || !self.limits.is_empty();
         [

@@ -263,7 +263,8 @@ impl System for Postgres<'_> {
                 run_load(in_flight, length, move |worker, number| {
                     let connections = Arc::clone(&connections);
                     async move {
-                        let (connection, conversation) = (&connections[worker], conversation(worker)?);
+                        let connection = &connections[worker];
+                        let conversation = conversation(worker)?;
                         let text = text(number);
                         connection
                             .client
@@ -278,7 +279,8 @@ impl System for Postgres<'_> {
                 run_load(in_flight, length, move |worker, _| {
                     let connections = Arc::clone(&connections);
                     async move {
-                        let (connection, conversation) = (&connections[worker], conversation(worker)?);
+                        let connection = &connections[worker];
+                        let conversation = conversation(worker)?;
                         let page = connection
                             .client
                             .query(&connection.page, &[&conversation])

@@ -84,7 +84,8 @@ impl Connection {
         let replica_count = replicas.to_string();
         let both = command(["SET", key, value]) + &command(["WAIT", &replica_count, WAIT_TIMEOUT_MS]);
         self.0.write_all(both.as_bytes()).await?;
-        let (stored, replicated) = (self.read_reply().await?, self.read_reply().await?);
+        let stored = self.read_reply().await?;
+        let replicated = self.read_reply().await?;
         let replicated: usize = replicated.strip_prefix(':').unwrap_or_default().parse()?;
         if stored == "+OK" && replicated >= replicas {
             return Ok(());

@@ -47,7 +47,8 @@ impl Report {
         length: Duration,
     ) -> Result<(), Failure> {
         let pids = system.pids();
-        let (before, client_before) = (total_cpu(&pids)?, own_cpu());
+        let before = total_cpu(&pids)?;
+        let client_before = own_cpu();
         let Some(mut load) = system.run(work, length).await? else {
             return Ok(());
         };
@@ -169,14 +170,17 @@ impl Report {
         println!("|---|---|---|---|");
         let mut disk = Vec::with_capacity(files.len());
         for files in files {
-            let (system, messages, growth) = (files.system, self.messages(files.system), files.growth()?);
+            let system = files.system;
+            let messages = self.messages(files.system);
+            let growth = files.growth()?;
             // Less than the text itself measures nothing: after a short run, the messages are still in memory
             // and in log files that were allocated in advance.
             let each =
                 |bytes: f64| Some(bytes / messages.max(1) as f64).filter(|&each| each >= VALUE_BYTES as f64);
             let cell =
                 |each: Option<f64>| each.map_or("run too short".to_owned(), |each| format!("{each:.0}"));
-            let (without_log, all) = (each(growth.without_log), each(growth.all));
+            let without_log = each(growth.without_log);
+            let all = each(growth.all);
             println!(
                 "| {system} | {messages} | {} | {} |",
                 cell(without_log),

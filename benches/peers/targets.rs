@@ -38,7 +38,8 @@ struct Row {
 
 impl Row {
     fn single(work: &'static str, bound: Bound, unit: &str, measured: Option<Measured>) -> Self {
-        let (unit, value) = (unit.to_owned(), measured.as_ref().map(|measured| measured.value));
+        let unit = unit.to_owned();
+        let value = measured.as_ref().map(|measured| measured.value);
         Self {
             work,
             checks: vec![Check { unit, bound, value }],
@@ -122,7 +123,9 @@ pub(crate) fn print(
     println!("\n### targets\n\n| work | measured | target | met |\n|---|---|---|---|");
     let mut figures = Vec::new();
     for row in rows {
-        let (work, measured, target) = (row.work, row.measured(), row.target());
+        let work = row.work;
+        let measured = row.measured();
+        let target = row.target();
         println!(
             "| {work} | {measured} | {target} | {} |",
             if row.is_met() { "yes" } else { "no" }

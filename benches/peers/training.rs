@@ -28,7 +28,8 @@ pub(crate) async fn run(plan: &Plan) -> Result<(), Failure> {
     // A killed process writes no profile.
     cluster.terminate();
 
-    let (eunoe, mut report) = (Eunoe::start(plan.data_groups).await?, Report::default());
+    let eunoe = Eunoe::start(plan.data_groups).await?;
+    let mut report = Report::default();
     for calls in [Calls::Streamed, Calls::Unary, Calls::Batched] {
         let system = eunoe.variant(calls);
         for work in Workload::ALL {

@@ -55,7 +55,8 @@ impl AppendStats {
 impl Background {
     /// Starts appending to the first few of these conversations.
     pub fn start(client: &Client, ids: &[String]) -> Self {
-        let (ended, acks) = (Arc::new(AtomicBool::new(false)), Arc::new(Acks::default()));
+        let ended = Arc::new(AtomicBool::new(false));
+        let acks = Arc::new(Acks::default());
         let streams = ids.iter().take(STREAMS).enumerate().map(|(index, id)| {
             let author = input::participant(ParticipantKind::Visitor, format!("visitor/{index}"));
             let writer = Writer {
@@ -76,7 +77,8 @@ impl Background {
 
     /// Stops the load and waits until all its messages are stored.
     pub async fn end(self) -> Result<AppendStats, Box<dyn Error>> {
-        let (count, elapsed) = (self.acks.count.load(Ordering::Relaxed), self.started.elapsed());
+        let count = self.acks.count.load(Ordering::Relaxed);
+        let elapsed = self.started.elapsed();
         self.ended.store(true, Ordering::Relaxed);
         for stream in self.streams {
             stream.await?.map_err(|error| error.to_string())?;
@@ -120,7 +122,8 @@ impl Writer {
         let each = (per_second * STEP.as_secs_f64() / STREAMS as f64).ceil() as usize;
         // Request ids never repeat those of an earlier load, even on a reused cluster.
         let mut number = SystemTime::now().duration_since(UNIX_EPOCH)?.as_nanos();
-        let (mut stream, mut step) = (self.stream(), tokio::time::interval(STEP));
+        let mut stream = self.stream();
+        let mut step = tokio::time::interval(STEP);
         let mut in_flight: JoinSet<Result<(), ClientError>> = JoinSet::new();
         while !self.ended.load(Ordering::Relaxed) {
             step.tick().await;
@@ -170,7 +173,8 @@ impl Writer {
         };
         let client = self.client.clone();
         let retry = move || {
-            let (client, message) = (client.clone(), message.clone());
+            let client = client.clone();
+            let message = message.clone();
             Box::pin(async move { client.append(message).await })
         };
         let acks = Arc::clone(&self.acks);
@@ -222,8 +226,10 @@ mod tests {
 
     #[tokio::test]
     async fn latency_of_a_rejected_message_includes_its_retries() {
-        let (acks, sent_at) = (Acks::default(), Instant::now());
-        let (attempts, stored_us) = (AtomicU64::new(0), AtomicU64::new(0));
+        let acks = Acks::default();
+        let sent_at = Instant::now();
+        let attempts = AtomicU64::new(0);
+        let stored_us = AtomicU64::new(0);
         let retry = || async {
             let now = u64::try_from(sent_at.elapsed().as_micros()).unwrap();
             stored_us.store(now, Ordering::Relaxed);

@@ -43,10 +43,8 @@ mod tests {
     #[test]
     fn error_explains_how_to_build_instrumented_nodes() {
         let dir = tempfile::tempdir().unwrap();
-        let (eunoed, dir) = (
-            Some(OsString::from("eunoed-instrumented")),
-            Some(dir.path().as_os_str().to_owned()),
-        );
+        let eunoed = Some(OsString::from("eunoed-instrumented"));
+        let dir = Some(dir.path().as_os_str().to_owned());
         for (eunoed, dir) in [
             (None, None),
             (eunoed.clone(), None),

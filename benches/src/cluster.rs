@@ -84,7 +84,8 @@ impl IntervalUsage {
     pub fn without(self, idle: Self) -> Counters {
         let share = self.elapsed.as_secs_f64() / idle.elapsed.as_secs_f64();
         let of = |count: u64| (count as f64 * share) as u64;
-        let (all, idle) = (self.counters, idle.counters);
+        let all = self.counters;
+        let idle = idle.counters;
         Counters {
             cpu: all.cpu.saturating_sub(idle.cpu.mul_f64(share)),
             syncs: all.syncs.saturating_sub(of(idle.syncs)),
@@ -139,7 +140,8 @@ impl Cluster {
         for _ in NODES as u64..nodes {
             harness.add_learner().await;
         }
-        let (mut before, mut since) = (Vec::new(), Instant::now());
+        let mut before = Vec::new();
+        let mut since = Instant::now();
         while since.elapsed() < BALANCED_FOR {
             let status = harness.status_of(1).await;
             let is_moving = status.replication.is_none_or(|it| it.moving_groups > 0)
@@ -297,7 +299,8 @@ impl Cluster {
         names: [&str; N],
     ) -> Result<[u64; N], Box<dyn Error>> {
         let (_, body) = self.harness.try_admin_get(node, "/metrics").await?;
-        let (all, mut values) = (String::from_utf8(body)?, [0; N]);
+        let all = String::from_utf8(body)?;
+        let mut values = [0; N];
         for (value, name) in values.iter_mut().zip(names) {
             let text = all
                 .lines()

@@ -116,19 +116,20 @@ pub async fn run(
     ids: &[String],
     record: &mut Record,
 ) -> Result<PageGrowth, Box<dyn Error>> {
-    let (last, each) = (
-        setting("EUNOE_BENCH_MESSAGES", LAST),
-        setting("EUNOE_BENCH_EACH", EACH),
-    );
+    let last = setting("EUNOE_BENCH_MESSAGES", LAST);
+    let each = setting("EUNOE_BENCH_EACH", EACH);
     let [levels] = cluster.metrics_of(1, ["eunoe_key_tree_levels"]).await?;
     if levels != LEVELS {
         return Err(format!("growth needs key trees of {LEVELS} levels, and these have {levels}").into());
     }
     let steps = std::iter::successors(Some(FIRST), |messages| messages.checked_mul(10));
-    let (mut rows, mut people, mut pages) = (Vec::new(), 0, Vec::new());
+    let mut rows = Vec::new();
+    let mut people = 0;
+    let mut pages = Vec::new();
     for messages in steps.take_while(|messages| *messages <= last) {
         let client = Client::connect(cluster.context()).await?;
-        let (started, before) = (Instant::now(), people);
+        let started = Instant::now();
+        let before = people;
         people = people.max(messages / each);
         pages.extend(fill(&client, before..people, each).await?);
         let size = Size {

@@ -33,7 +33,8 @@ impl Figures {
     pub fn new(name: String, mut load: Load, spent: Counters) -> Self {
         load.latencies.sort_unstable();
         let at = |percent| percentile(&load.latencies, percent);
-        let (done, seconds) = (load.done.max(1) as f64, load.wall.as_secs_f64());
+        let done = load.done.max(1) as f64;
+        let seconds = load.wall.as_secs_f64();
         Self {
             name,
             per_second: done / seconds,

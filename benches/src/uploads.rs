@@ -34,9 +34,11 @@ pub async fn run(
     ids: &[String],
     length: Duration,
 ) -> Result<Value, Box<dyn Error>> {
-    let (mut table, mut rates) = (Table::default(), Vec::new());
+    let mut table = Table::default();
+    let mut rates = Vec::new();
     for uploads in [0, UPLOADS] {
-        let (stop, bytes) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
+        let stop = Arc::new(AtomicBool::new(false));
+        let bytes = Arc::new(AtomicU64::new(0));
         let mut uploading = JoinSet::new();
         for (number, id) in ids.iter().enumerate().take(uploads) {
             let upload = upload(
@@ -81,7 +83,8 @@ pub async fn run(
 
 /// Returns the result of `work`, and the MiB per second that were uploaded meanwhile.
 async fn with_upload_rate<T>(bytes: &AtomicU64, work: impl Future<Output = T>) -> (T, f64) {
-    let (before, started) = (bytes.load(Ordering::Relaxed), Instant::now());
+    let before = bytes.load(Ordering::Relaxed);
+    let started = Instant::now();
     let result = work.await;
     let mib = (bytes.load(Ordering::Relaxed) - before) as f64 / f64::from(1 << 20);
     (result, mib / started.elapsed().as_secs_f64())

@@ -89,7 +89,8 @@ fn entries(dir: &Path) -> Vec<PathBuf> {
 /// If a file cannot be written.
 pub fn write(target: &Target, into: &Path) {
     fs::create_dir_all(into).expect("the directory is created");
-    let (seeds, regressions) = (of(target), regressions(target));
+    let seeds = of(target);
+    let regressions = regressions(target);
     for (number, case) in target.cases().iter().enumerate() {
         let inputs = [&seeds, &regressions]
             .into_iter()

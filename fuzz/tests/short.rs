@@ -21,7 +21,8 @@ fn run(target: &Target, case: &Case, input: &[u8]) -> bool {
 
 fn check(name: &str) {
     let target = Target::named(name).expect("a target with this name");
-    let (seeds, regressions) = (seeds::of(target), seeds::regressions(target));
+    let seeds = seeds::of(target);
+    let regressions = seeds::regressions(target);
     let cases = target.cases();
     let names: BTreeSet<&str> = cases.iter().map(|case| case.name).collect();
     assert_eq!(names.len(), cases.len(), "{name}: two cases have the same name");

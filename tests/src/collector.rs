@@ -197,7 +197,8 @@ impl MetricsService for TelemetryStore {
             let metrics = resource.scope_metrics.into_iter().flat_map(|scope| scope.metrics);
             for metric in metrics {
                 for labels in metric.data.iter().flat_map(points) {
-                    let (node, name) = (node.clone(), metric.name.clone());
+                    let node = node.clone();
+                    let name = metric.name.clone();
                     let series = Series {
                         node,
                         name,

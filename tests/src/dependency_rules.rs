@@ -441,7 +441,8 @@ pub fn violations(packages: &[Package]) -> Vec<String> {
 }
 
 fn violation(from: &Package, to: &Dependency) -> Option<String> {
-    let (from, name) = (from.name.as_str(), to.name.as_str());
+    let from = from.name.as_str();
+    let name = to.name.as_str();
     if allowed_dependencies_of(name).is_some() {
         return member_violation(from, to);
     }

@@ -36,7 +36,8 @@ impl Needles {
     ///
     /// If a needle is shorter than 8 bytes, because it could match by chance.
     pub fn new<Needle: AsRef<[u8]>>(needles: &[Needle]) -> Self {
-        let (mut patterns, mut pattern_info) = (Vec::new(), Vec::new());
+        let mut patterns = Vec::new();
+        let mut pattern_info = Vec::new();
         for (index, needle) in needles.iter().enumerate() {
             let needle = needle.as_ref();
             assert!(needle.len() >= 8, "a short needle would match by chance");
@@ -61,7 +62,8 @@ impl Needles {
         matches
             .map(|found| {
                 let (needle, encoding) = self.pattern_info[found.pattern().as_usize()];
-                let (path, offset) = (path.to_owned(), found.start());
+                let path = path.to_owned();
+                let offset = found.start();
                 Finding {
                     path,
                     offset,
@@ -79,7 +81,8 @@ impl Needles {
     ///
     /// If a file cannot be read.
     pub fn find_below(&self, dir: &Path) -> (Vec<Finding>, usize) {
-        let (mut findings, mut bytes_scanned) = (Vec::new(), 0);
+        let mut findings = Vec::new();
+        let mut bytes_scanned = 0;
         for path in files_below(dir) {
             findings.extend(self.find_in(&path, path.to_string_lossy().as_bytes()));
             let bytes = fs::read(&path).expect("read a file of a stopped node");

@@ -40,7 +40,9 @@ async fn sample(cluster: &Cluster, interval: Duration) -> Result<Samples, Failur
             .copied()
             .unwrap_or_default())
     };
-    let (mut samples, started, mut before) = (Samples::default(), Instant::now(), total().await?);
+    let mut samples = Samples::default();
+    let started = Instant::now();
+    let mut before = total().await?;
     for number in 1..=INTERVALS {
         // Each sample is at another point of the interval.
         tokio::time::sleep(interval * (number - 1) / INTERVALS).await;
@@ -64,14 +66,10 @@ fn p99(step: Step) -> Result<f64, Failure> {
 
 #[expect(clippy::print_stdout, reason = "printing the ratios is the program's purpose")]
 pub(crate) async fn run(plan: &Plan) -> Result<(), Failure> {
-    let (seconds, rate) = (
-        setting("EUNOE_BENCH_INTERVAL", 60),
-        setting("EUNOE_BENCH_RATE", 1_000) as f64,
-    );
-    let (interval, dir) = (
-        Duration::from_secs(seconds as u64),
-        tempfile::tempdir_in(DESTINATION)?,
-    );
+    let seconds = setting("EUNOE_BENCH_INTERVAL", 60);
+    let rate = setting("EUNOE_BENCH_RATE", 1_000) as f64;
+    let interval = Duration::from_secs(seconds as u64);
+    let dir = tempfile::tempdir_in(DESTINATION)?;
     let mut cluster = Cluster::start(plan.live_setup()).await;
     let history = setting("EUNOE_BENCH_MESSAGES", MESSAGES).div_ceil(CONVERSATIONS) as u64;
     let population = Population::create(&cluster, CONVERSATIONS, history).await?;
@@ -93,10 +91,8 @@ pub(crate) async fn run(plan: &Plan) -> Result<(), Failure> {
     let chat = population.subscribe(&cluster, Subscribers::Feeds).await?;
     chat.run(rate, WARM_UP).await?;
     let (step, samples) = tokio::try_join!(chat.run(rate, interval * INTERVALS), sample(&cluster, interval))?;
-    let (with, state) = (
-        p99(step)?,
-        disk_bytes(&cluster.dir().join("node-1/state")).map_err(to_failure)? as f64,
-    );
+    let with = p99(step)?;
+    let state = disk_bytes(&cluster.dir().join("node-1/state")).map_err(to_failure)? as f64;
     let mean = samples.uploaded.iter().sum::<f64>() / f64::from(INTERVALS);
     println!(
         "\n{rate} messages per second, a backup every {seconds} s, {:.0} MB of state\n\

@@ -61,10 +61,8 @@ impl Population {
         history: u64,
     ) -> Result<Self, Failure> {
         put_policy(&connect(cluster, "dpo").await?, LegalBasis::Consent).await?;
-        let (client, mut ids) = (
-            connect(cluster, "platform").await?,
-            Vec::with_capacity(conversations),
-        );
+        let client = connect(cluster, "platform").await?;
+        let mut ids = Vec::with_capacity(conversations);
         let people = Arc::new(People {
             next: AtomicUsize::new(conversations),
             takes_steps: AtomicBool::new(false),
@@ -95,7 +93,8 @@ impl Population {
         self.people.takes_steps.store(false, Ordering::Relaxed);
         // A subscription stays on the node that led its group when it started.
         cluster.until_leaders_are_settled().await;
-        let (mut tasks, (proofs, proven)) = (JoinSet::new(), mpsc::unbounded_channel());
+        let mut tasks = JoinSet::new();
+        let (proofs, proven) = mpsc::unbounded_channel();
         for number in 0..SUBSCRIBERS {
             let subscriber = Subscriber {
                 number,
@@ -157,7 +156,8 @@ impl LiveChat<'_> {
     /// Runs a rate before and after an epoch, which empties the caches of keys. The erased person has no
     /// subscribers.
     pub(crate) async fn around_epoch(&self, rate: f64, length: Duration) -> Result<[Step; 2], Failure> {
-        let (before, chat) = (self.run(rate, length).await?, &self.load.chat);
+        let before = self.run(rate, length).await?;
+        let chat = &self.load.chat;
         let (person, _) = chat.people.start(&chat.client, None).await?;
         let erased = erasures::erase(&chat.client, &[visitor(person).subject]).await;
         erased.map_err(to_failure)?;

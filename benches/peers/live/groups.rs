@@ -25,7 +25,9 @@ pub(crate) async fn group_costs(plan: &Plan, record: &mut Record) -> Result<Opti
     if !plan.includes(Part::Groups) {
         return Ok(None);
     }
-    let (mut clusters, mut cpu_us, mut shortfalls) = (Vec::new(), Vec::new(), Vec::new());
+    let mut clusters = Vec::new();
+    let mut cpu_us = Vec::new();
+    let mut shortfalls = Vec::new();
     for groups in GROUPS {
         let cluster = Cluster::start(Setup {
             data_groups: Some(groups),

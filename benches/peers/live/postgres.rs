@@ -200,7 +200,8 @@ impl Store for PostgresChat {
             .map(|(conversation, _)| i64::try_from(*conversation));
         let ids = ids.collect::<Result<Vec<_>, _>>()?;
         let each = |of: fn(usize, u64) -> String| Vec::from_iter(messages.iter().map(|it| of(it.0, it.1)));
-        let (requests, texts) = (each(request_id), each(text));
+        let requests = each(request_id);
+        let texts = each(text);
         let rows = self
             .query(|session| &session.append_many, &[&ids, &requests, &texts])
             .await?;
@@ -211,11 +212,9 @@ impl Store for PostgresChat {
 
 impl Chat for PostgresChat {
     async fn send(&self, conversation: usize, seq: u64) -> Result<u64, Failure> {
-        let (id, request, text) = (
-            i64::try_from(conversation)?,
-            request_id(conversation, seq),
-            text(conversation, seq),
-        );
+        let id = i64::try_from(conversation)?;
+        let request = request_id(conversation, seq);
+        let text = text(conversation, seq);
         let rows = self
             .query(|session| &session.append, &[&id, &request, &text])
             .await?;

@@ -35,7 +35,8 @@ impl<S: Store> Batched<S> {
 async fn dispatch(store: Arc<impl Store>, mut waiting: mpsc::UnboundedReceiver<Waiting>) {
     let permits = Arc::new(Semaphore::new(IN_FLIGHT));
     while let Ok(permit) = Arc::clone(&permits).acquire_owned().await {
-        let (mut batch, store) = (Vec::new(), Arc::clone(&store));
+        let mut batch = Vec::new();
+        let store = Arc::clone(&store);
         if waiting.recv_many(&mut batch, MESSAGES_MAX).await == 0 {
             return;
         }

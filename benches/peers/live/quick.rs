@@ -25,7 +25,8 @@ pub(crate) async fn run(mut plan: Plan, programs: impl Iterator<Item = String>) 
     plan.conversations = setting("EUNOE_BENCH_CONVERSATIONS", CONVERSATIONS).max(1);
     let programs = Vec::from_iter(programs.filter(|argument| !argument.starts_with('-')));
     let dir = tempfile::tempdir()?;
-    let (eunoed, next) = (dir.path().join("eunoed"), dir.path().join("next"));
+    let eunoed = dir.path().join("eunoed");
+    let next = dir.path().join("next");
     let select = |program: &String| {
         symlink(fs::canonicalize(program)?, &next).and_then(|()| fs::rename(&next, &eunoed))
     };
@@ -43,7 +44,8 @@ pub(crate) async fn run(mut plan: Plan, programs: impl Iterator<Item = String>) 
         0 => Subscribers::Feeds,
         _ => Subscribers::FeedsAndInbox,
     };
-    let (mut builds, mut runs) = (Vec::new(), Vec::new());
+    let mut builds = Vec::new();
+    let mut runs = Vec::new();
     for program in &programs {
         cluster.stop().await;
         select(program)?;

@@ -45,7 +45,8 @@ struct Busiest {
 /// Measures each size in turn, and prints the ratios.
 #[expect(clippy::print_stdout, reason = "printing the ratios is the program's purpose")]
 pub(crate) async fn run(plan: &Plan) -> Result<(), Failure> {
-    let (mut record, mut measured) = (Record::from_env(), Vec::new());
+    let mut record = Record::from_env();
+    let mut measured = Vec::new();
     for (nodes, ..) in SIZES {
         let it = Box::pin(measure(plan, nodes)).await?;
         let figures = json!({"data_bytes": it.data_bytes, "state_bytes": it.state_bytes, "log_bytes": it.log_bytes, "cpu_us": it.cpu_us, "total_cpu_us": it.total_cpu_us, "p99_ms": it.p99_ms});
@@ -91,10 +92,8 @@ async fn measure(plan: &Plan, nodes: u64) -> Result<Busiest, Failure> {
     let cluster = Cluster::start_balanced(setup, nodes).await;
     let conversations = setting("EUNOE_BENCH_CONVERSATIONS", CONVERSATIONS).max(1);
     let population = Population::create(&cluster, conversations, HISTORY).await?;
-    let (chat, rate) = (
-        population.subscribe(&cluster, Subscribers::Feeds).await?,
-        setting("EUNOE_BENCH_RATE", RATE).max(1) as f64,
-    );
+    let chat = population.subscribe(&cluster, Subscribers::Feeds).await?;
+    let rate = setting("EUNOE_BENCH_RATE", RATE).max(1) as f64;
     chat.run(rate, ROUND).await?;
     let mut rounds = Vec::new();
     for _ in 0..ROUNDS {
@@ -131,10 +130,8 @@ async fn measure(plan: &Plan, nodes: u64) -> Result<Busiest, Failure> {
     cluster.terminate();
     let states = (1..=nodes).map(|node| {
         let dir = cluster.dir().join(format!("node-{node}/state"));
-        let (all, control) = (
-            processes::disk_bytes(&dir)?,
-            processes::disk_bytes(&dir.join("group-0"))?,
-        );
+        let all = processes::disk_bytes(&dir)?;
+        let control = processes::disk_bytes(&dir.join("group-0"))?;
         Ok((all as f64, control as f64))
     });
     let states = states.collect::<Result<Vec<_>, _>>().map_err(to_failure)?;
@@ -173,7 +170,9 @@ async fn usage<T>(
         }
         Ok::<_, Failure>((Instant::now(), readings))
     };
-    let ((started, before), result, (ended, after)) = (read().await?, work.await, read().await?);
+    let (started, before) = read().await?;
+    let result = work.await;
+    let (ended, after) = read().await?;
     let used = after
         .iter()
         .zip(before)

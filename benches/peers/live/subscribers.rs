@@ -57,7 +57,8 @@ pub(super) async fn watch_inbox(
 
 impl Subscriber {
     pub(super) async fn follow_all(self, client: Client, ids: Arc<[String]>) {
-        let (mut feed, mut conversations) = (client.feed(), HashMap::with_capacity(ids.len()));
+        let mut feed = client.feed();
+        let mut conversations = HashMap::with_capacity(ids.len());
         for (conversation, id) in ids.iter().enumerate() {
             let id = feed.subscribe(input::by_id(id), PURPOSE, self.start(conversation));
             conversations.insert(id, (conversation, false));

@@ -116,7 +116,8 @@ pub(super) fn print(title: &str, systems: &[&Measured]) {
 
 /// Plots the probes, which cover all rates.
 pub(super) fn plot(file: &Path, systems: &[&Measured]) -> Result<(), Failure> {
-    let (mut curves, mut highest) = (Vec::new(), FIRST_RATE);
+    let mut curves = Vec::new();
+    let mut highest = FIRST_RATE;
     for Measured { name, ramp, .. } in systems {
         let mut steps: Vec<&Step> = ramp.probes.iter().filter(|step| step.delivered > 0).collect();
         steps.sort_by(|one, other| one.rate.total_cmp(&other.rate));

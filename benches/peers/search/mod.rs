@@ -45,7 +45,8 @@ struct Store<'a> {
 
 pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<(), Failure> {
     let messages = Some(plan.messages).filter(|it| *it > 0).unwrap_or(MESSAGES);
-    let (texts, chats) = (Texts::read()?, (messages / EACH).max(SEARCHES));
+    let texts = Texts::read()?;
+    let chats = (messages / EACH).max(SEARCHES);
     let sought = |count: usize| (0..count).map(move |at| (2 * at + 1) * chats / (2 * count));
     let node = SingleNode::create(WITHOUT_INDEX).await;
     let store = Store::start(&node, &texts).await?;
@@ -79,8 +80,11 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<(), Failure>
         chats * EACH
     ));
     for (at, query) in Query::ALL.into_iter().enumerate() {
-        let (name, scan, index) = (query.name(), scans[at], indexed[at]);
-        let (peer_scan, peer_index) = (peer.scans[at], peer.indexed[at]);
+        let name = query.name();
+        let scan = scans[at];
+        let index = indexed[at];
+        let peer_scan = peer.scans[at];
+        let peer_index = peer.indexed[at];
         print(&format!(
             "| {name} | {scan:.0} | {index:.1} | {:.0} | {peer_scan:.0} | {peer_index:.2} |",
             scan / index
@@ -179,7 +183,9 @@ impl<'a> Store<'a> {
     /// Reads all pages of a search for what one conversation has, and counts the matches. Without a conversation, it
     /// searches the future, and so decrypts nothing.
     async fn seek(&self, query: Query, chat: Option<usize>) -> Result<usize, Failure> {
-        let (text, mut page_token, mut found) = (query.of(chat.unwrap_or_default()), String::new(), 0);
+        let text = query.of(chat.unwrap_or_default());
+        let mut page_token = String::new();
+        let mut found = 0;
         loop {
             if query == Query::Address {
                 let request = FindSubjectsRequest {

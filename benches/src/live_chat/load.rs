@@ -77,7 +77,8 @@ impl<C: Chat> Load<C> {
         if let Some(loss) = self.deliveries.loss() {
             return Err(loss.into());
         }
-        let (before, client_before) = (total_cpu(&self.pids)?, own_cpu());
+        let before = total_cpu(&self.pids)?;
+        let client_before = own_cpu();
         let mut calls = JoinSet::new();
         let is_overloaded = !self.send_all(rate, length, &mut calls).await?;
         self.drain(&mut calls).await?;
@@ -136,7 +137,8 @@ impl<C: Chat> Load<C> {
         let started = Instant::now();
         while (!calls.is_empty() || self.deliveries.in_flight() > 0) && self.deliveries.loss().is_none() {
             if started.elapsed() > DRAIN_TIMEOUT {
-                let (messages, calls) = (self.deliveries.in_flight(), calls.len());
+                let messages = self.deliveries.in_flight();
+                let calls = calls.len();
                 self.deliveries
                     .lose(format!("{messages} messages and {calls} calls never completed"));
             }

@@ -86,10 +86,13 @@ async fn search(
     steps: &mut Vec<Step>,
     run: impl AsyncFn(f64) -> Result<Step, Failure>,
 ) -> Result<i32, Failure> {
-    let (mut passed, mut failed) = (None, None);
+    let mut passed = None;
+    let mut failed = None;
     loop {
         let step = run(rate_of(level)).await?;
-        let (rate, p99_ms, passes) = (step.rate, step.p99_ms, step.passes());
+        let rate = step.rate;
+        let p99_ms = step.p99_ms;
+        let passes = step.passes();
         eprintln!("{rate} messages per second: p99 {p99_ms:.1} ms, passes: {passes}");
         steps.push(step);
         *(if passes { &mut passed } else { &mut failed }) = Some(level);
@@ -137,7 +140,8 @@ mod tests {
 
     #[tokio::test]
     async fn one_stall_does_not_decide_the_estimate() {
-        let (mut ramp, has_stalled) = (Ramp::default(), std::cell::Cell::new(false));
+        let mut ramp = Ramp::default();
+        let has_stalled = std::cell::Cell::new(false);
         ramp.probe(async |rate| {
             with_capacity(if has_stalled.replace(true) { 3_000.0 } else { 1.0 })(rate).await
         })

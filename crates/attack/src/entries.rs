@@ -54,7 +54,8 @@ fn entry(bytes: &[u8]) -> Option<(u32, &[u8], usize)> {
     let index = u64::from_le_bytes(bytes.get(13..HEAD_BYTES)?.try_into().ok()?);
     let whole = HEAD_BYTES.checked_add(data_bytes)?;
     let mut d = Decoder::new(bytes.get(HEAD_BYTES + ENTRY.len()..whole)?);
-    let (_term, _leader) = (d.varint().ok()?, d.varint().ok()?);
+    let _term = d.varint().ok()?;
+    let _leader = d.varint().ok()?;
     // The entry repeats the index from its frame.
     (d.varint().ok()? == index).then_some(())?;
     Some((number(9)?, d.rest(), whole))

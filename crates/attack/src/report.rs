@@ -324,7 +324,8 @@ impl ContentReader<'_> {
         id: [u8; 16],
         sections: &Message,
     ) -> (State, Tally) {
-        let (mut state, mut read) = (State::Active, 0);
+        let mut state = State::Active;
+        let mut read = 0;
         for (number, versions) in sections {
             let sets = versions
                 .iter()
@@ -441,14 +442,16 @@ fn split_row(sealed: &[u8]) -> Option<(KeyRefs, &[u8], &[u8])> {
 /// The texts of a section and the names of its files. Data parts and quotes are skipped.
 fn texts_of(content: &[u8]) -> Option<Vec<String>> {
     let mut d = Decoder::new(content);
-    let (_format, parts) = (d.u8().ok()?, d.varint().ok()?);
+    let _format = d.u8().ok()?;
+    let parts = d.varint().ok()?;
     let mut texts = Vec::new();
     for _ in 0..parts {
         let _index = d.u8().ok()?;
         match d.u8().ok()? {
             1 => texts.push(d.text().ok()?.to_owned()),
             2 => {
-                let (_type, _value) = (d.text().ok()?, d.bytes().ok()?);
+                let _type = d.text().ok()?;
+                let _value = d.bytes().ok()?;
             }
             3 => {
                 let _quoted: [u8; 16] = d.array().ok()?;
@@ -456,7 +459,8 @@ fn texts_of(content: &[u8]) -> Option<Vec<String>> {
             4 => {
                 let _file: [u8; 16] = d.array().ok()?;
                 texts.push(d.text().ok()?.to_owned());
-                let (_type, _size) = (d.text().ok()?, d.varint().ok()?);
+                let _type = d.text().ok()?;
+                let _size = d.varint().ok()?;
             }
             _ => return None,
         }

@@ -83,7 +83,9 @@ impl Roots {
                 add(&mut self.whole, key);
             }
             form @ (SHARE | SHARE_WITH_DEFERRED) => {
-                let (holders, threshold, position) = (d.u8().ok()?, d.u8().ok()?, d.u8().ok()?);
+                let holders = d.u8().ok()?;
+                let threshold = d.u8().ok()?;
+                let position = d.u8().ok()?;
                 let sets = sets(holders, threshold)?;
                 // The position comes from the evidence. One beyond the holders could overflow the shift.
                 let holder = (position < holders).then(|| 1_u16 << position)?;

@@ -23,7 +23,8 @@ pub(crate) fn add_group_state(
     view: &dyn StateView,
 ) -> Result<(), Fault> {
     for (key, value) in rows_of(view, RECORD)? {
-        let (name, row) = (RecordName::from_key(&key)?, StoredRecord::decode(&value)?);
+        let name = RecordName::from_key(&key)?;
+        let row = StoredRecord::decode(&value)?;
         evidence.contents.add_record(&name, &row.sealed);
     }
     match group.is_control() {
@@ -83,7 +84,8 @@ fn add_ciphertext(evidence: &mut Evidence, table: u8, key: &[u8], value: &[u8]) 
         evidence.sealed.add_row(tree, page, d.array().ok()?, value);
         return Some(());
     }
-    let (level, index) = (d.u8().ok()?, u32::from_be_bytes(d.array().ok()?));
+    let level = d.u8().ok()?;
+    let index = u32::from_be_bytes(d.array().ok()?);
     let skipped = if table == STAGED_PAGE { ATTEMPT_BYTES } else { 0 };
     evidence
         .sealed

@@ -28,7 +28,8 @@ fn with_the_root_everything_is_read_and_without_it_nothing() {
     let (world, first) = World::new();
     let evidence = world.evidence(&[&first]);
     let report = read(&evidence, &[&first.root]);
-    let (messages, names) = (report.messages["unknown"], report.names["unknown"]);
+    let messages = report.messages["unknown"];
+    let names = report.names["unknown"];
     assert_eq!(
         (messages.read, messages.unread, names.read, names.unread),
         (1, 0, 2, 0)
@@ -42,7 +43,8 @@ fn with_the_root_everything_is_read_and_without_it_nothing() {
 
     for nothing in [&[][..], &[&fresh()]] {
         let report = read(&evidence, nothing);
-        let (messages, names) = (report.messages["unknown"], report.names["unknown"]);
+        let messages = report.messages["unknown"];
+        let names = report.names["unknown"];
         assert_eq!(
             (messages.read, messages.unread, names.read, names.unread),
             (0, 1, 0, 2)
@@ -182,7 +184,8 @@ fn sub_keys_in_memory_reconstruct_the_root_when_all_are_found() {
     let (world, first) = World::new();
     let mut evidence = world.evidence(&[]);
     // Three sub-keys whose XOR is the root.
-    let (one, other) = (fresh(), fresh());
+    let one = fresh();
+    let other = fresh();
     let mut last = *first.root.expose();
     for (byte, (one, other)) in last.iter_mut().zip(one.expose().iter().zip(other.expose())) {
         *byte ^= one ^ other;
@@ -234,10 +237,8 @@ fn aligned_page_key_is_found_and_decrypts_its_page() {
 
 #[test]
 fn database_of_a_backup_set_is_opened() {
-    let (node, backups) = (
-        tempfile::tempdir().expect("a directory"),
-        tempfile::tempdir().expect("a directory"),
-    );
+    let node = tempfile::tempdir().expect("a directory");
+    let backups = tempfile::tempdir().expect("a directory");
     let states = RocksStates::new(node.path(), &RocksOptions::default()).expect("an engine");
     drop(states.open(GroupId(1)).expect("a state"));
     let set = backups.path().join("data/set");

@@ -189,7 +189,8 @@ impl Destination {
                 ..ListedBackupSet::default()
             }));
         }
-        let (own, named) = (self.realm.to_string(), self.read(&dir.join(REALM)).await?);
+        let own = self.realm.to_string();
+        let named = self.read(&dir.join(REALM)).await?;
         let is_realm = |text: &&[u8]| text.len() == own.len() && text.iter().all(u8::is_ascii_hexdigit);
         let named = named.as_deref().map(<[u8]>::trim_ascii).filter(is_realm);
         let is_removed = bytes.as_deref() == Some(REMOVED);
@@ -263,7 +264,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let kind = BackupSetKind::Data;
         let sets = dir.path().join(kind.name());
-        let (removed, unfinished) = ("000000000000001-1", "000000000000002-1");
+        let removed = "000000000000001-1";
+        let unfinished = "000000000000002-1";
         fs::create_dir_all(sets.join(removed)).unwrap();
         fs::create_dir_all(sets.join(unfinished).join("group-1")).unwrap();
         fs::write(sets.join(unfinished).join("group-1/part"), "x").unwrap();

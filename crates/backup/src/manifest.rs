@@ -102,7 +102,8 @@ impl Shared {
     }
 
     fn decode(d: &mut Decoder<'_>, parts: &[Part]) -> Result<Self, DecodeError> {
-        let (upload, finished) = (UploadId::decode(d)?, TimeMs(d.varint()?));
+        let upload = UploadId::decode(d)?;
+        let finished = TimeMs(d.varint()?);
         let parts = parts.iter().map(|part| {
             Ok(SharedPart {
                 node: NodeId(d.varint()?),
@@ -204,7 +205,8 @@ impl Header {
     /// Parses a backup set's name into its start time and node. `None` if the name is not valid.
     pub fn parse_name(name: &str) -> Option<(TimeMs, NodeId)> {
         let (created, node) = name.split_once('-')?;
-        let (created, node) = (TimeMs(created.parse().ok()?), NodeId(node.parse().ok()?));
+        let created = TimeMs(created.parse().ok()?);
+        let node = NodeId(node.parse().ok()?);
         // A person's directory such as `2026-12` must not pass.
         (Self::name_of(created, node) == name).then_some((created, node))
     }
@@ -284,10 +286,8 @@ impl SetManifest {
     }
 
     fn has_all_groups(&self) -> bool {
-        let (initial, groups) = (
-            self.header.data_groups,
-            self.parts.iter().map(|part| part.group.0),
-        );
+        let initial = self.header.data_groups;
+        let groups = self.parts.iter().map(|part| part.group.0);
         initial <= DATA_GROUPS_MAX
             && match self.header.kind {
                 BackupSetKind::Keys => self.splits.is_empty() && groups.eq([0]),

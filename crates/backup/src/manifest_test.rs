@@ -145,7 +145,8 @@ fn a_scheduled_set_has_version_3_and_the_time_of_its_oldest_part() {
             origins: vec![upload(4), upload(9)],
         }],
     });
-    let (bytes, first) = (set.encode(), keys().encode());
+    let bytes = set.encode();
+    let first = keys().encode();
     let body = first.len() - HASH_BYTES;
     assert_eq!((bytes[0], &bytes[1..body]), (3, &first[1..body]));
     assert_eq!(
@@ -160,7 +161,8 @@ fn a_scheduled_set_has_version_3_and_the_time_of_its_oldest_part() {
 fn a_set_with_a_group_without_a_quorum_has_version_4_and_that_groups_time() {
     let mut set = keys();
     set.stale.push((set.parts[0].group, TimeMs(7)));
-    let (bytes, first) = (set.encode(), keys().encode());
+    let bytes = set.encode();
+    let first = keys().encode();
     let body = first.len() - HASH_BYTES;
     assert_eq!((bytes[0], &bytes[1..body]), (4, &first[1..body]));
     assert_eq!(hex::encode(&bytes[body..bytes.len() - HASH_BYTES]), "00010007");

@@ -144,7 +144,8 @@ impl Destination {
         stored: Stored<'_>,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<WrittenBackupSet, BackupError> {
-        let (name, mut uploaded) = (header.name(), stored.parts);
+        let name = header.name();
+        let mut uploaded = stored.parts;
         let dir = self.set_dir(header.kind, &name);
         self.store
             .put(
@@ -259,8 +260,10 @@ impl Destination {
     ) -> Result<Snapshot, BackupError> {
         let dir = self.set_dir(set.header.kind, &set.header.name());
         let shared = set.shared_parts().find(|(it, _)| it.group == part.group);
-        let (name, into) = (part_name(part.group), into.to_owned());
-        let (manifest, bytes) = (part.snapshot.encode(), part.snapshot.bytes());
+        let name = part_name(part.group);
+        let into = into.to_owned();
+        let manifest = part.snapshot.encode();
+        let bytes = part.snapshot.bytes();
         let started = blocking(move || Ok(Incoming::start(&into, &name, &manifest, bytes)?));
         let mut incoming = started.await?;
         for (number, file) in (0u32..).zip(&part.snapshot.files) {

@@ -29,10 +29,8 @@ impl Destination {
         if self.cannot_copy.load(Ordering::Relaxed) {
             return (BTreeSet::new(), None);
         }
-        let (from, mut stored) = (
-            self.set_dir(earlier.header.kind, &earlier.header.name()),
-            BTreeMap::new(),
-        );
+        let from = self.set_dir(earlier.header.kind, &earlier.header.name());
+        let mut stored = BTreeMap::new();
         for part in &earlier.parts {
             let files = part.snapshot.files.iter();
             stored.extend(files.map(|file| (file.hash, file_path(&from, part.group, file))));

@@ -168,10 +168,15 @@ impl Value {
     pub fn duties(self) -> Duties {
         use End::{Conversation, Person, Purpose};
 
-        let (text, json) = (By(Mask::Text), By(Mask::JsonStrings));
-        let (contains, equals) = (By(Lookup::Contains), By(Lookup::Equals));
-        let (every, by_staff) = (By(Export::Every), By(Export::ByStaff));
-        let (journal, control, line) = (By(Restore::Journal), By(Restore::ControlGroup), By(Move::Line));
+        let text = By(Mask::Text);
+        let json = By(Mask::JsonStrings);
+        let contains = By(Lookup::Contains);
+        let equals = By(Lookup::Equals);
+        let every = By(Export::Every);
+        let by_staff = By(Export::ByStaff);
+        let journal = By(Restore::Journal);
+        let control = By(Restore::ControlGroup);
+        let line = By(Move::Line);
         let (mask, lookup, end, export, restore, moves) = match self {
             Self::Text | Self::AttachmentName | Self::Title => (text, contains, Purpose, every, journal, line),
             Self::Note | Self::Label | Self::Field => (text, contains, Purpose, by_staff, journal, line),

@@ -91,7 +91,8 @@ impl<'a> Records<'a> {
     /// it has raised that.
     pub async fn supports(self, wanted: Capability) -> ApiResult<bool> {
         let control = self.groups.control();
-        let (mut applied, deadline) = (control.watch_applied(), Instant::now() + WAIT_MAX);
+        let mut applied = control.watch_applied();
+        let deadline = Instant::now() + WAIT_MAX;
         loop {
             applied.mark_unchanged();
             let version = control.with_view(control::cluster_version)??;
@@ -178,7 +179,8 @@ impl<'a> Records<'a> {
 
     /// Returns all such records, in a collection whose size is limited.
     pub fn all<T: InControl>(self, prefix: &RecordName) -> ApiResult<Vec<Opened<T>>> {
-        let (mut found, mut after) = (Vec::new(), None);
+        let mut found = Vec::new();
+        let mut after = None;
         loop {
             let (page, last) = self.page(prefix, after.as_ref(), limits::PAGE_MAX)?;
             found.extend(page);
@@ -243,7 +245,8 @@ impl<'a> Records<'a> {
         let Some(group) = self.group(prefix) else {
             return self.rows(prefix, after, rows);
         };
-        let (prefix, after) = (prefix.clone(), after.cloned());
+        let prefix = prefix.clone();
+        let after = after.cloned();
         Ok(group.ask(RecordsUnder { prefix, after, rows }).await?)
     }
 

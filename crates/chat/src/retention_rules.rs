@@ -56,7 +56,8 @@ impl RetentionService {
         self.context.quota.take(tenant, 1)?;
         // Create the tenant if needed: a controller may set a rule before the first write.
         let tenant = self.context.tenant(tenant).await?.key().kid();
-        let (control, clock) = (self.context.groups.control(), self.context.groups.clock());
+        let control = self.context.groups.control();
+        let clock = self.context.groups.clock();
         let clocks = Clocks::query(&self.context.peers, control).await?;
         let mut now = clock.date()?;
         if !control.with_view(|view| Capability::ConfirmedTime.is_enabled(view))?? {
@@ -113,7 +114,8 @@ impl RetentionService {
 
     /// Returns the number of a class. The class may have just been created on another node.
     pub async fn retention_class(&self, tenant: &Tenant, name: &str) -> ApiResult<RetentionClass> {
-        let (control, tenant) = (self.context.groups.control(), tenant.key().kid());
+        let control = self.context.groups.control();
+        let tenant = tenant.key().kid();
         let find = || control.with_view(|view| control::retention_class(view, &tenant, name));
         if let Some(class) = find()?? {
             return Ok(class);

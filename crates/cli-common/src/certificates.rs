@@ -64,10 +64,8 @@ impl Signer {
 
     /// Opens the authority whose certificate is the first in `cert`, or returns why it is unusable.
     pub fn from_pem(realm: &str, cert: &str, key: &str) -> Result<Self, &'static str> {
-        let (not_a_key, unusable) = (
-            "its key is not a private key in PEM",
-            "its certificate is not usable",
-        );
+        let not_a_key = "its key is not a private key in PEM";
+        let unusable = "its certificate is not usable";
         let key = match pem::private_key(key.as_bytes()) {
             Ok(key) => KeyPair::from_pem(&String::from_utf8_lossy(&key.pem)).map_err(|_| not_a_key)?,
             Err(PemError::Encrypted) => return Err("its key is encrypted; remove the passphrase"),
@@ -100,7 +98,8 @@ impl Signer {
 
     /// Opens the authority that was created in `dir`.
     pub fn open(dir: &Path, realm: &str) -> Result<Self, Failure> {
-        let (key, cert) = (files::read(&dir.join(CA_KEY))?, files::read(&dir.join(CA_CERT))?);
+        let key = files::read(&dir.join(CA_KEY))?;
+        let cert = files::read(&dir.join(CA_CERT))?;
         Self::from_pem(realm, &cert, &key).map_err(|problem| {
             Failure::file(
                 &format!("use the authority ({CA_CERT}, {CA_KEY}) in"),

@@ -161,7 +161,8 @@ impl ContextFile {
     /// Builds the SDK context for the caller that the arguments select.
     fn for_caller(&self, global: &Global, default_role: Role) -> Result<Context, Failure> {
         let dir = global.context.parent().unwrap_or_else(|| Path::new(""));
-        let (endpoints, ca) = (self.endpoints(global)?, Pem::Path(dir.join(&self.ca)));
+        let endpoints = self.endpoints(global)?;
+        let ca = Pem::Path(dir.join(&self.ca));
         let in_context = || self.token_file.as_ref().map(|path| dir.join(path));
         let token = global.token_file.clone().or_else(in_context).map(Token::Path);
         let mut context = match global.token.clone().map(Token::Text).or(token) {
@@ -183,7 +184,8 @@ impl ContextFile {
             Failure::usage(format!("the context has no certificate for role {}", role.name()))
         })?;
         let pem = |path: &Path| Pem::Path(dir.join(path));
-        let (cert, key) = (pem(&identity.cert), pem(&identity.key));
+        let cert = pem(&identity.cert);
+        let key = pem(&identity.key);
         Ok(ClientCertificate { cert, key })
     }
 

@@ -198,7 +198,8 @@ fn describe(error: &ClientError) -> String {
         Outcome::NoEffect | Outcome::Partial => "",
         Outcome::Unknown => "; it may or may not have taken effect",
     };
-    let (code, message) = (code_name(error.code), error.message());
+    let code = code_name(error.code);
+    let message = error.message();
     let hint = hint(&error.reason);
     match error.reason == code {
         true => format!("{code}{field}: {message}{outcome}"),

@@ -37,7 +37,8 @@ pub(crate) fn command() -> Command {
 
 fn command_list(command: &Command) -> String {
     let styles = command.get_styles();
-    let (header, literal) = (styles.get_header(), styles.get_literal());
+    let header = styles.get_header();
+    let literal = styles.get_literal();
     let lengths = command
         .get_subcommands()
         .map(|subcommand| subcommand.get_name().len());

@@ -47,7 +47,9 @@ impl Client {
         ensure_request_id(&mut header.request_id);
         header.size = content.seek(SeekFrom::End(0)).await.map_err(unreadable)?;
         let mut attempts = Attempts::within(self.timeouts().call);
-        let (mut avoid, mut furthest, mut earlier) = (None, 0, Outcome::NoEffect);
+        let mut avoid = None;
+        let mut furthest = 0;
+        let mut earlier = Outcome::NoEffect;
         loop {
             content.rewind().await.map_err(unreadable)?;
             let mut sent = 0;
@@ -180,7 +182,8 @@ async fn send(
     mut progress: impl FnMut(u64) + Send,
     limit: std::time::Duration,
 ) -> Result<(), ClientError> {
-    let (mut next, mut sent) = (Content::Header(header.clone()), 0);
+    let mut next = Content::Header(header.clone());
+    let mut sent = 0;
     loop {
         let request = PutAttachmentRequest { content: Some(next) };
         match tokio::time::timeout(limit, out.send(request)).await {

@@ -143,7 +143,8 @@ mod tests {
         params.not_after = date_time_ymd(2002, 1, 1);
         let certificate = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
         let validity_error = |seconds| ValidityError::of(certificate.der(), at(seconds));
-        let (not_before, not_after) = (978_307_200, 1_009_843_200);
+        let not_before = 978_307_200;
+        let not_after = 1_009_843_200;
         assert_eq!(
             validity_error(not_before - 1),
             Some(ValidityError::NotYetValid(at(not_before)))

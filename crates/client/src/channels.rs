@@ -346,7 +346,8 @@ impl Node {
         credentials.refresh(FORCE_RELOAD).await;
         let generation = credentials.generation();
         let verdict = Verdict::default();
-        let (dialer, observer) = (self.tls.clone(), verdict.clone());
+        let dialer = self.tls.clone();
+        let observer = verdict.clone();
         let connector = tower::service_fn(move |_: Uri| dialer.clone().dial(observer.clone()));
         let channel = self
             .endpoint

@@ -46,7 +46,8 @@ impl Client {
     /// Loads the certificates, key and token, and connects to the first reachable node.
     pub async fn connect(context: Context) -> Result<Self, ClientError> {
         let channels = Channels::new(&context)?;
-        let (tenant, timeouts) = (context.tenant, context.timeouts);
+        let tenant = context.tenant;
+        let timeouts = context.timeouts;
         let client = Self {
             inner: Arc::new(Inner {
                 channels,

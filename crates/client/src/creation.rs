@@ -73,7 +73,8 @@ impl Client {
             request.tenant.clear();
             ensure_request_id(&mut request.request_id);
         }
-        let (mut results, mut rest) = (Vec::with_capacity(requests.len()), &requests[..]);
+        let mut results = Vec::with_capacity(requests.len());
+        let mut rest = &requests[..];
         while !rest.is_empty() {
             let mut bytes = 0;
             let fitting = rest.iter().take(BATCH_CONVERSATIONS_MAX).take_while(|request| {

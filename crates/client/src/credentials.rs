@@ -71,7 +71,8 @@ impl Credentials {
             certificate: context.certificate.clone(),
             token: context.token.clone(),
         };
-        let (files, bearer) = (sources.tls()?, sources.bearer()?);
+        let files = sources.tls()?;
+        let bearer = sources.bearer()?;
         let current = LoadedCredentials {
             config: files.config()?,
             files,

@@ -175,7 +175,8 @@ impl<'a> Erasures<'a> {
         state: ErasureState,
         within: Duration,
     ) -> Result<Waited, ClientError> {
-        let (mut watch, mut last) = (self.watch(erasure_id), None);
+        let mut watch = self.watch(erasure_id);
+        let mut last = None;
         let reached = tokio::time::timeout(within, async {
             while let Some(erasure) = watch.next().await.transpose()? {
                 if matches!(

@@ -49,7 +49,8 @@ impl std::error::Error for ClientError {}
 
 impl ClientError {
     fn local(code: ErrorCode, reason: &'static str, message: impl Into<Cow<'static, str>>) -> Self {
-        let (retry, outcome) = (Retry::Never, Outcome::NoEffect);
+        let retry = Retry::Never;
+        let outcome = Outcome::NoEffect;
         Self {
             code,
             reason: reason.into(),

@@ -45,7 +45,8 @@ pub struct MessageQuery {
 impl MessageQuery {
     /// Creates a query for all messages, oldest first.
     pub fn all(conversation: ConversationName, purpose: impl Into<String>) -> Self {
-        let (order, start) = (Order::Forward, MessageStart::End);
+        let order = Order::Forward;
+        let start = MessageStart::End;
         Self {
             conversation,
             purpose: purpose.into(),
@@ -160,7 +161,8 @@ impl MessagePages {
             self.client.require_parents().await?;
         }
         let rpc = |channel, request| async move { chat(channel).list_messages(request).await };
-        let (client, hint_key) = (&self.client, hint_key_of(request));
+        let client = &self.client;
+        let hint_key = hint_key_of(request);
         let page = client
             .call_at(hint_key, Repeat::Safe, request.clone(), rpc)
             .await?;

@@ -34,7 +34,8 @@ impl<'a> Policies<'a> {
 
     /// Returns the sorted names of the tenants that the client's credential may act for.
     pub async fn tenants(&self) -> Result<Vec<String>, ClientError> {
-        let (mut tenants, mut page_token) = (Vec::new(), String::new());
+        let mut tenants = Vec::new();
+        let mut page_token = String::new();
         loop {
             let rpc = |channel, request| async move { stub(channel).list_tenants(request).await };
             let page = self

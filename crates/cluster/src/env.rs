@@ -93,7 +93,8 @@ impl eunoe_custody::LeaseClock for BootClock {
         }
         let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
         // Neither part is negative on this clock.
-        let (seconds, nanos) = (now.tv_sec.unsigned_abs(), now.tv_nsec.unsigned_abs());
+        let seconds = now.tv_sec.unsigned_abs();
+        let nanos = now.tv_nsec.unsigned_abs();
         seconds * 1_000 + nanos / 1_000_000
     }
 }

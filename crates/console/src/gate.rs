@@ -252,7 +252,8 @@ mod tests {
 
     #[test]
     fn another_site_may_link_to_a_privacy_page_and_nothing_else() {
-        let (link, image) = (("sec-fetch-dest", "document"), ("sec-fetch-dest", "image"));
+        let link = ("sec-fetch-dest", "document");
+        let image = ("sec-fetch-dest", "image");
         let other = ("sec-fetch-site", "cross-site");
         assert_eq!(
             admit("GET", "/privacy/t/erase", &[OWN, other, link]).unwrap(),

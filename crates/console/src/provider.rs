@@ -238,10 +238,8 @@ impl Provider {
 
     /// Exchanges a refresh token for new tokens. The provider may accept it only once.
     pub(crate) fn refresh(&self, token: String) -> Result<Tokens, Unissued> {
-        let (client, token) = (
-            &self.discover().map_err(Unissued::Unavailable)?.client,
-            RefreshToken::new(token),
-        );
+        let client = &self.discover().map_err(Unissued::Unavailable)?.client;
+        let token = RefreshToken::new(token);
         self.tokens(
             client
                 .exchange_refresh_token(&token)

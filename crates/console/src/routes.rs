@@ -38,7 +38,8 @@ pub(super) async fn answer(visit: &Visit, path: &str, is_post: bool) -> Result<R
 }
 
 fn page<'a>(visit: &'a Visit, path: &str) -> (&'static Page, Handler<'a>) {
-    let (global, query) = (&visit.global, &visit.query);
+    let global = &visit.global;
+    let query = &visit.query;
     match path {
         "/" => (&OVERVIEW, handler(overview::page(visit))),
         "/cluster" => (&CLUSTER, handler(cluster::page(global))),

@@ -132,10 +132,8 @@ async fn identify(
     path: &str,
     request: &Parts,
 ) -> Result<Option<Response>, Plain> {
-    let (is_post, id) = (
-        request.method == Method::POST,
-        sign_in.id(request).unwrap_or_default(),
-    );
+    let is_post = request.method == Method::POST;
+    let id = sign_in.id(request).unwrap_or_default();
     let page =
         |problem: &str, to: &str| (StatusCode::FORBIDDEN, Html(layout::sign_in(problem, to))).into_response();
     visit.form_token = visit.console.form_token(id);

@@ -98,7 +98,8 @@ impl SignIn {
 
     /// Redirects, and sets cookies with their lifetimes.
     fn redirect(&self, to: &str, cookies: &[(&str, &str, Duration)]) -> Response {
-        let (prefix, secure) = (self.prefix(), if self.has_tls { "; Secure" } else { "" });
+        let prefix = self.prefix();
+        let secure = if self.has_tls { "; Secure" } else { "" };
         let headers = cookies.iter().map(|(name, value, lifetime)| {
             (
                 SET_COOKIE,
@@ -173,10 +174,8 @@ impl SignIn {
         let mut session = Session::new(tokens, SystemTime::now())?;
         session.verify(global).await?;
         let id = hex(&random::<32>().map_err(|failure| failure.to_string())?);
-        let (lifetime, to) = (
-            session.lifetime(SystemTime::now()),
-            format!("./{}", decode_page(page)),
-        );
+        let lifetime = session.lifetime(SystemTime::now());
+        let to = format!("./{}", decode_page(page));
         self.users.insert(&id, Arc::new(Mutex::new(session)), lifetime);
         Ok(self.redirect(&to, &[(USER, &id, lifetime), (ATTEMPT, "", Duration::ZERO)]))
     }

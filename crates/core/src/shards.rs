@@ -104,7 +104,8 @@ impl ShardMap {
 
     /// The map after one more split. `None` if the group is unknown or has one shard, or the groups are too many.
     pub fn split(mut self, parent: GroupId) -> Option<Self> {
-        let ((kept, given), child) = (self.shards(parent)?.halves()?, GroupId(self.count() + 1));
+        let (kept, given) = self.shards(parent)?.halves()?;
+        let child = GroupId(self.count() + 1);
         self.ranges[parent.0 as usize - 1] = kept;
         self.ranges.push(given);
         self.parents.push(parent);

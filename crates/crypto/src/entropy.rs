@@ -115,7 +115,8 @@ mod tests {
 
     #[test]
     fn the_operating_system_does_not_repeat_itself() {
-        let (mut one, mut two) = ([0; 32], [0; 32]);
+        let mut one = [0; 32];
+        let mut two = [0; 32];
         OsEntropy.fill(&mut one).expect("the system has randomness");
         OsEntropy.fill(&mut two).expect("the system has randomness");
         assert_ne!(one, two);

@@ -108,7 +108,8 @@ struct MessageKey {
 impl MessageKey {
     fn derive(key: &ContentKey, label: &[u8; 3], nonce: &[u8; NONCE_BYTES], aad_hash: &[u8; 32]) -> Self {
         let mut expanded: [u8; 64] = keyed(key.key(), &[label, nonce, aad_hash]);
-        let (mut key, mut commitment) = ([0; 32], [0; COMMITMENT_BYTES]);
+        let mut key = [0; 32];
+        let mut commitment = [0; COMMITMENT_BYTES];
         key.copy_from_slice(&expanded[..32]);
         commitment.copy_from_slice(&expanded[32..]);
         expanded.zeroize();

@@ -80,10 +80,8 @@ mod tests {
     #[test]
     fn only_the_recipient_can_open_the_secret() {
         let secret = SecretBytes::new(vec![7; 69]);
-        let (one, other) = (
-            HandOver::generate().expect("a key"),
-            HandOver::generate().expect("a key"),
-        );
+        let one = HandOver::generate().expect("a key");
+        let other = HandOver::generate().expect("a key");
         let sealed = HandOver::seal_to(&one.public(), &secret).expect("seals");
         assert!(!sealed.windows(32).any(|part| part == [7; 32]));
         assert_eq!(other.open(&sealed).err(), Some(OpenError::Forged));

@@ -20,7 +20,8 @@ pub(crate) fn derive(context: &'static str, parts: &[&[u8]]) -> SecretKey {
 
 /// Derives two independent keys from one secret.
 pub(crate) fn derive_pair(context: &'static str, secret: &SecretKey) -> (SecretKey, SecretKey) {
-    let (mut first, mut second) = (SecretKey::from_bytes(&[0; 32]), SecretKey::from_bytes(&[0; 32]));
+    let mut first = SecretKey::from_bytes(&[0; 32]);
+    let mut second = SecretKey::from_bytes(&[0; 32]);
     derive_into(
         context,
         &[secret.expose()],

@@ -86,8 +86,10 @@ impl KeyRecord {
     pub fn decode(bytes: &SecretBytes) -> Result<Self, DecodeError> {
         let mut d = Decoder::new(bytes.expose());
         decode_version(&mut d)?;
-        let (kind, kid) = (KeyKind::from_tag(d.u8()?)?, Kid(d.array()?));
-        let (created_epoch, flags) = (d.varint()?, d.u8()?);
+        let kind = KeyKind::from_tag(d.u8()?)?;
+        let kid = Kid(d.array()?);
+        let created_epoch = d.varint()?;
+        let flags = d.u8()?;
         let generations = decode_generations(&mut d)?;
         let blind = decode_blind(&mut d)?;
         let locator = match d.u8()? {
@@ -160,7 +162,8 @@ impl IndexRecord {
     pub fn decode(bytes: &SecretBytes) -> Result<Self, DecodeError> {
         let mut d = Decoder::new(bytes.expose());
         decode_version(&mut d)?;
-        let (kid, locator) = (Kid(d.array()?), Locator(d.array()?));
+        let kid = Kid(d.array()?);
+        let locator = Locator(d.array()?);
         let blind = decode_blind(&mut d)?;
         let payload = SecretBytes::from(d.bytes()?);
         d.finish()?;

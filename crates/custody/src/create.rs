@@ -237,7 +237,8 @@ impl Unsealed {
         if let Some(shard_of) = spec.shard_of {
             kid.0[0] = shard_of.shard().0;
         }
-        let (key, blind) = (SecretKey::generate(entropy)?, SecretKey::generate(entropy)?);
+        let key = SecretKey::generate(entropy)?;
+        let blind = SecretKey::generate(entropy)?;
         let commit = subject_commitment(self.realm(), kid, &blind, spec.tenant, spec.reference);
         let key_commit = key_commitment(&key);
         // A subject's blind goes in its index row. All other kinds store it in the key record

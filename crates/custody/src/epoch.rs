@@ -178,7 +178,8 @@ fn for_each_row<E: From<Fault>>(
     (tree, index): (u8, u32),
     mut visit: impl FnMut(RowTag, &[u8]) -> Result<(), E>,
 ) -> Result<(), E> {
-    let (generation, mut after) = (control::page_generation(view, tree, index)?, None);
+    let generation = control::page_generation(view, tree, index)?;
+    let mut after = None;
     loop {
         let rows = control::leaf_rows(view, (tree, index, generation), after.as_ref(), ROWS)?;
         let Some((last, _)) = rows.last() else {

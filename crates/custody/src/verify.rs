@@ -228,7 +228,8 @@ impl EpochVerifier<'_> {
         generation: u32,
         naming: &PageKeys,
     ) -> Result<Rows, VerifyError> {
-        let (mut rows, mut after) = (Rows::new(), None);
+        let mut rows = Rows::new();
+        let mut after = None;
         loop {
             let place = (page.tree.tag(), page.index, generation);
             let next = control::leaf_rows(self.view, place, after.as_ref(), ROWS)?;

@@ -37,7 +37,8 @@ fn mappings() -> Vec<Mapping> {
     let on_stack = 0u8;
     let here = (&raw const on_stack).addr() as u64;
     let smaps = fs::read_to_string("/proc/self/smaps").expect("procfs");
-    let (mut found, mut open) = (Vec::new(), None);
+    let mut found = Vec::new();
+    let mut open = None;
     for line in smaps.lines() {
         let mut fields = line.split_ascii_whitespace();
         let first = fields.next().unwrap_or_default();
@@ -65,7 +66,8 @@ fn search(needle: &[u8; 32]) -> (usize, usize) {
     let mut chunk = vec![0; CHUNK_BYTES + needle.len() - 1];
     let own = chunk.as_ptr().addr() as u64;
     let own = own..own + chunk.len() as u64;
-    let (mut inside, mut outside) = (0, 0);
+    let mut inside = 0;
+    let mut outside = 0;
     for mapping in mappings() {
         let mut at = mapping.from;
         while at < mapping.to {
@@ -206,7 +208,8 @@ fn lookup_that_sees_the_next_epoch_waits_for_its_keys() {
         next_epoch.digest,
         support::epoch::commitments(&next_epoch.dealt),
     );
-    let (keyring, rows) = (&world.keyring, &world.cluster.rows);
+    let keyring = &world.keyring;
+    let rows = &world.cluster.rows;
     let person = world.people[0];
     assert!(matches!(
         stale.key(rows, world.people[1]),

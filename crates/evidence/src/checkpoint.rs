@@ -94,7 +94,9 @@ impl Checkpoint {
         let lines = text.strip_suffix('\n').ok_or(CheckpointError::Lines)?;
         let mut lines = lines.split('\n');
         let mut line = || lines.next().ok_or(CheckpointError::Lines);
-        let (origin, size, root) = (line()?, line()?, line()?);
+        let origin = line()?;
+        let size = line()?;
+        let root = line()?;
         let size = decimal(size).ok_or(CheckpointError::Size)?;
         let root = decode_hash(root).ok_or(CheckpointError::Root)?;
         Self::new(origin, size, root, lines.map(str::to_owned).collect())

@@ -73,7 +73,8 @@ impl fmt::Display for Coordinates {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let degrees = |parts: i32| {
             let sign = if parts < 0 { "-" } else { "" };
-            let (whole, parts) = (parts.abs() / UNITS_PER_DEGREE, parts.abs() % UNITS_PER_DEGREE);
+            let whole = parts.abs() / UNITS_PER_DEGREE;
+            let parts = parts.abs() % UNITS_PER_DEGREE;
             format!("{sign}{whole}.{parts:03}")
         };
         write!(f, "{},{}", degrees(self.latitude), degrees(self.longitude))

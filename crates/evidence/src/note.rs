@@ -155,7 +155,8 @@ impl Note {
         let note = std::str::from_utf8(bytes).map_err(|_| NoteError::NotText)?;
         let separator = note.rfind("\n\n").ok_or(NoteError::NoSeparator)?;
         // The first of the two newlines is the text's last byte.
-        let (text, lines) = (&note[..=separator], &note[separator + 2..]);
+        let text = &note[..=separator];
+        let lines = &note[separator + 2..];
         Self::new(text.to_owned(), parse_lines(lines)?)
     }
 

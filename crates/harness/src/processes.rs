@@ -121,16 +121,15 @@ mod tests {
     #[test]
     fn hard_linked_file_is_counted_once() {
         let dir = tempfile::tempdir().unwrap();
-        let (state, snapshot) = (dir.path().join("state"), dir.path().join("snapshot"));
+        let state = dir.path().join("state");
+        let snapshot = dir.path().join("snapshot");
         fs::create_dir(&state).unwrap();
         fs::create_dir(&snapshot).unwrap();
         let file = state.join("table");
         fs::write(&file, vec![1_u8; 1 << 20]).unwrap();
         fs::File::open(&file).unwrap().sync_all().unwrap();
-        let (file_bytes, before) = (
-            fs::metadata(&file).unwrap().blocks() * 512,
-            disk_bytes(dir.path()).unwrap(),
-        );
+        let file_bytes = fs::metadata(&file).unwrap().blocks() * 512;
+        let before = disk_bytes(dir.path()).unwrap();
         fs::hard_link(&file, snapshot.join("table")).unwrap();
         let after = disk_bytes(dir.path()).unwrap();
         assert!(

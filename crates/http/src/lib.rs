@@ -29,7 +29,8 @@ pub fn agent(roots: Vec<Certificate<'static>>, timeout: Duration) -> ConfigBuild
 
 /// Returns the certificates in a PEM file, and the file's contents, which state what else it has.
 pub fn parse_certificates(file: &[u8]) -> Result<(Vec<Certificate<'static>>, Contents), PemError> {
-    let (contents, mut certificates) = (pem::certificates(file)?, Vec::new());
+    let contents = pem::certificates(file)?;
+    let mut certificates = Vec::new();
     for item in parse_pem(&contents.pem) {
         if let PemItem::Certificate(certificate) = item.map_err(|_| PemError::Undecodable)? {
             certificates.push(certificate);

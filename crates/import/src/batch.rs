@@ -173,7 +173,8 @@ impl CreatedChat {
 
     /// Counts the result of a turn, or queues its plain form.
     fn record(&mut self, sent: Sent, result: Result<Ack, ClientError>, tally: &Tally) -> Result<(), Failure> {
-        let (place, number) = (self.place, sent.number);
+        let place = self.place;
+        let number = sent.number;
         match result {
             Ok(ack) => {
                 tally.message_acked(ack.replayed, sent.attachments, ack.masked);
@@ -257,7 +258,9 @@ impl Batch {
 
     /// Sends the messages and counts the results. A rejected line does not affect the others.
     pub(super) async fn send(self, client: &Client, tally: &Tally) -> Result<(), Failure> {
-        let (mut chats, mut complete, mut result) = (self.chats, Vec::new(), Ok(()));
+        let mut chats = self.chats;
+        let mut complete = Vec::new();
+        let mut result = Ok(());
         while !chats.is_empty() && !result.as_ref().is_err_and(is_fatal) {
             let mut call = Vec::new();
             let sent: Vec<_> = chats.iter_mut().map(|chat| chat.fill(&mut call)).collect();
@@ -283,7 +286,9 @@ impl Batch {
 
 /// Counts conversations whose turns are all stored, and sends their endings.
 async fn finish(chats: Vec<CreatedChat>, client: &Client, tally: &Tally) -> Result<(), Failure> {
-    let (mut chats, mut calls, mut result) = (chats.into_iter(), JoinSet::new(), Ok(()));
+    let mut chats = chats.into_iter();
+    let mut calls = JoinSet::new();
+    let mut result = Ok(());
     loop {
         while calls.len() < ENDINGS_MAX
             && !result.as_ref().is_err_and(is_fatal)

@@ -244,7 +244,8 @@ impl Chat {
         let Some(start) = self.created_at.into_iter().chain(first).min().or(self.closed_at) else {
             return;
         };
-        let (mut latest, mut active) = (start, start);
+        let mut latest = start;
+        let mut active = start;
         for turn in &mut self.turns {
             let problem = match turn.time {
                 None => {

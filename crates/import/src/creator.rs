@@ -38,7 +38,8 @@ impl Creator {
 async fn dispatch(client: Client, mut waiting: mpsc::Receiver<Waiting>) {
     let calls = Arc::new(Semaphore::new(CALLS_MAX));
     while let Ok(permit) = Arc::clone(&calls).acquire_owned().await {
-        let (mut batch, client) = (Vec::new(), client.clone());
+        let mut batch = Vec::new();
+        let client = client.clone();
         if waiting.recv_many(&mut batch, BATCH_MAX).await == 0 {
             return;
         }

@@ -178,7 +178,8 @@ pub(super) fn text(bytes: &[u8], encoding: Encoding) -> Decoded {
 
 /// Distinguishes damaged UTF-8 from Windows-1252, which rarely forms valid sequences of several bytes.
 fn is_mostly_utf8(bytes: &[u8]) -> bool {
-    let (mut valid, mut invalid) = (0, 0);
+    let mut valid = 0;
+    let mut invalid = 0;
     for chunk in bytes.utf8_chunks() {
         valid += chunk.valid().chars().filter(|c| !c.is_ascii()).count();
         invalid += usize::from(!chunk.invalid().is_empty());
@@ -188,7 +189,8 @@ fn is_mostly_utf8(bytes: &[u8]) -> bool {
 
 /// Replaces each JSON escape of half a surrogate pair with that of U+FFFD. Returns whether there was one.
 fn replace_lone_surrogates(text: &mut String) -> bool {
-    let (mut from, mut replaced) = (0, false);
+    let mut from = 0;
+    let mut replaced = false;
     while let Some(rest) = text.as_bytes().get(from..)
         && let Some(offset) = rest.iter().position(|byte| *byte == b'\\')
     {

@@ -69,7 +69,9 @@ pub(super) struct Ending {
 impl Ending {
     /// Makes the calls, and returns whether it closed the conversation, and its warnings.
     pub(super) async fn send(self, client: &Client) -> Result<(bool, Vec<Warning>), ClientError> {
-        let (name, desk, mut warnings) = (input::by_id(self.conversation_id), self.desk, Vec::new());
+        let name = input::by_id(self.conversation_id);
+        let desk = self.desk;
+        let mut warnings = Vec::new();
         for (visitor, person) in self.links {
             warnings.extend(link(client, visitor, person, self.is_repeated).await?);
         }

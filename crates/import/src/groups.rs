@@ -71,7 +71,8 @@ pub(super) fn read(
     }
     index.authors.check(&settings)?;
     let changed = || Failure::io("read the input", &input::changed());
-    let (digest, mut is_first_pass) = (index.digest.finish(), true);
+    let digest = index.digest.finish();
+    let mut is_first_pass = true;
     loop {
         let mut held = Held {
             bytes_max: held_bytes_max,

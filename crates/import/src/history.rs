@@ -45,7 +45,8 @@ mod tests {
 
     #[test]
     fn only_requested_erasures_of_people_and_conversations_count() {
-        let (request, fenced) = (ErasureReason::SubjectRequest, ErasureState::Fenced);
+        let request = ErasureReason::SubjectRequest;
+        let fenced = ErasureState::Fenced;
         for (kind, state, reason, expected) in [
             (ErasureKind::Subject, fenced, request, true),
             (ErasureKind::Conversation, ErasureState::Destroyed, request, true),

@@ -111,7 +111,8 @@ fn marks_private(key: &str, value: &Value) -> bool {
 /// is the parsed `text`.
 pub(super) fn refuse_repeated(text: &str, value: &Value) -> Result<(), Malformed> {
     // Outside strings, JSON has one colon per key.
-    let (mut colons, mut in_string) = (0, false);
+    let mut colons = 0;
+    let mut in_string = false;
     let mut bytes = text.bytes();
     while let Some(byte) = bytes.next() {
         match byte {

@@ -80,7 +80,8 @@ pub async fn run(global: &Global, arguments: ImportArgs) -> Result<(), Failure> 
     let (sender, lines) = tokio::sync::mpsc::channel(LINES_AHEAD);
     let (done, reading) = tokio::sync::oneshot::channel();
     let reader = {
-        let (tally, bar) = (Arc::clone(&tally), bar.clone());
+        let tally = Arc::clone(&tally);
+        let bar = bar.clone();
         let limit = arguments.conversations.unwrap_or(u64::MAX);
         move || {
             // The receiver is closed if the pipeline has failed.

@@ -23,7 +23,8 @@ impl FileDigest {
     pub(super) fn of(passes: &Passes, settings: &Settings) -> Result<[u8; 32], Failure> {
         let unreadable = |error: io::Error| passes.failure(&error);
         let (reader, encoding) = decode::open(passes.open()?).map_err(unreadable)?;
-        let (mut records, mut digest) = (Records::new(reader), Self::default());
+        let mut records = Records::new(reader);
+        let mut digest = Self::default();
         while let Some((place, record)) = records.next().map_err(unreadable)? {
             refuse_oversized(place.in_file(passes.name), &record, settings)?;
             let decoded = record.map(|bytes| decode::record(&bytes, encoding));

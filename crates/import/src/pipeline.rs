@@ -107,7 +107,8 @@ impl Pipeline {
         if self.result.as_ref().is_err_and(is_fatal) {
             return;
         }
-        let (client, tally) = (self.client.clone(), Arc::clone(&self.tally));
+        let client = self.client.clone();
+        let tally = Arc::clone(&self.tally);
         self.sending
             .spawn(async move { batch.send(&client, &tally).await });
     }

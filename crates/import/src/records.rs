@@ -137,7 +137,8 @@ impl Records {
 
     /// Reads one record, or as much of it as the limit allows.
     fn read_record(&mut self) -> io::Result<Result<Vec<u8>, Malformed>> {
-        let (mut bytes, mut nesting) = (Vec::new(), Nesting::default());
+        let mut bytes = Vec::new();
+        let mut nesting = Nesting::default();
         while let Some(byte) = self.peek()? {
             if self.layout == Layout::Undecided && matches!(byte, b'\n' | b'\r') {
                 let is_indented = bytes.trim_ascii() == b"{";

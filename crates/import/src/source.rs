@@ -60,7 +60,8 @@ impl Source {
         tally: &Tally,
         bar: &ProgressBar,
     ) -> Result<(), Failure> {
-        let (selection, mut taken) = (self.select(bar)?, 0);
+        let selection = self.select(bar)?;
+        let mut taken = 0;
         if selection.format == Format::Native && erased.has_subjects() {
             // Any line may have the link of an earlier line's visitor. The second pass reports the errors.
             let unused = Tally::new(false, Output::Text, ProgressBar::hidden());
@@ -94,7 +95,8 @@ impl Source {
     }
 
     fn select(&self, bar: &ProgressBar) -> Result<Selection, Failure> {
-        let (path, settings) = (&self.path, &self.settings);
+        let path = &self.path;
+        let settings = &self.settings;
         let unreadable = |error: io::Error| Failure::file("read", path, &error);
         let metadata = self
             .file

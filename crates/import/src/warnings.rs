@@ -42,7 +42,8 @@ impl Warnings {
             self.add(place, field, problem);
         }
         for who in chat.people() {
-            let (field, subject) = (role(who), &who.subject);
+            let field = role(who);
+            let subject = &who.subject;
             for problem in reference::problems(subject) {
                 self.add(chat.place, field, problem);
             }
@@ -112,7 +113,8 @@ impl Warnings {
     }
 
     fn is_respelt(&mut self, subject: &str) -> bool {
-        let (folded, exact) = (fingerprint(&reference::folded(subject)), fingerprint(subject));
+        let folded = fingerprint(&reference::folded(subject));
+        let exact = fingerprint(subject);
         if self.spellings.len() < SPELLINGS_MAX {
             return *self.spellings.entry(folded).or_insert(exact) != exact;
         }

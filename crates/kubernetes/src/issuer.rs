@@ -138,7 +138,8 @@ impl Issuer {
             }
             None => {
                 let key = generate_key()?;
-                let (cert, key) = (sign(signer, &key, &holder)?, key.serialize_pem());
+                let cert = sign(signer, &key, &holder)?;
+                let key = key.serialize_pem();
                 Secret::create(
                     &manager.api,
                     &manager.release,

@@ -98,7 +98,8 @@ async fn change_key(
         .release
         .object(format!("{id}-key-{}", node.key_generation));
     let next = next_key(manager, &name, Holder::Node(id, &node.site)).await?;
-    let (certificate, key) = (next.file(CERT)?, pin(&next.public_key()?));
+    let certificate = next.file(CERT)?;
+    let key = pin(&next.public_key()?);
 
     let what = format!("announcing the new key of node {id}");
     membership::change(manager, &what, async || {

@@ -36,7 +36,8 @@ struct Regions {
 }
 
 pub(super) async fn configure(arguments: &ConfigureArgs) -> Result<(), Failure> {
-    let (input, output) = (Path::new(INPUT), Path::new(OUTPUT));
+    let input = Path::new(INPUT);
+    let output = Path::new(OUTPUT);
     let record = Record::parse(&files::read(&input.join(record::FILE))?)?;
     let is_restore = !arguments.restore_from.is_empty();
     let config = complete(&files::read(&input.join(CONFIG))?, &record, is_restore)?;

@@ -26,7 +26,8 @@ fn size_in_template(set: &StatefulSet) -> Option<&str> {
 
 /// Returns the nodes whose volumes must grow. It changes nothing, and fails if Kubernetes would refuse.
 pub(super) async fn to_grow(manager: &Manager, workloads: &Workloads) -> Result<Vec<u64>, Failure> {
-    let (release, mut ids) = (&manager.release, Vec::new());
+    let release = &manager.release;
+    let mut ids = Vec::new();
     let claims = manager.api.of::<PersistentVolumeClaim>();
     for (id, workload) in workloads.iter().filter(|(id, _)| release.lists(**id)) {
         let size = size_in_template(&workload.set);
@@ -46,8 +47,10 @@ pub(super) async fn to_grow(manager: &Manager, workloads: &Workloads) -> Result<
 /// A StatefulSet's claim template is immutable, so this deletes the set and leaves its pod running. Helm then
 /// creates the set again, which adopts the pod.
 pub(super) async fn grow(manager: &Manager, id: u64) -> Result<(), Failure> {
-    let (api, release) = (&manager.api, &manager.release);
-    let (claims, sets) = (api.of::<PersistentVolumeClaim>(), api.of::<StatefulSet>());
+    let api = &manager.api;
+    let release = &manager.release;
+    let claims = api.of::<PersistentVolumeClaim>();
+    let sets = api.of::<StatefulSet>();
     output::note(&format!(
         "requesting {} for the volume of node {id}",
         release.storage_size

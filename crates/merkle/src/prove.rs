@@ -74,7 +74,8 @@ pub fn inclusion_proof<S: HashSource + ?Sized>(
         return Err(ProveError::Range);
     }
     let mut proof = Vec::new();
-    let (mut start, mut len) = (0, size);
+    let mut start = 0;
+    let mut len = size;
     while len > 1 {
         let left = split(len);
         if index - start < left {
@@ -99,7 +100,8 @@ pub fn consistency_proof<S: HashSource + ?Sized>(
         return Err(ProveError::Range);
     }
     let mut proof = Vec::new();
-    let (mut start, mut len) = (0, new);
+    let mut start = 0;
+    let mut len = new;
     // If the old tree is a complete subtree of the new one, its root is omitted, because the verifier already
     // has it.
     let mut is_old_root = true;
@@ -142,9 +144,7 @@ fn subtree_root<S: HashSource + ?Sized>(
         return Ok(hash);
     }
     let left = split(len);
-    let (first, second) = (
-        subtree_root(source, start, left)?,
-        subtree_root(source, start + left, len - left)?,
-    );
+    let first = subtree_root(source, start, left)?;
+    let second = subtree_root(source, start + left, len - left)?;
     Ok(node_hash(&first, &second))
 }

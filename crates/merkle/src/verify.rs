@@ -27,7 +27,9 @@ pub fn verify_inclusion(
     if index >= size {
         return Err(VerifyError::Range);
     }
-    let (mut node, mut last, mut hash) = (index, size - 1, *leaf);
+    let mut node = index;
+    let mut last = size - 1;
+    let mut hash = *leaf;
     for sibling in proof {
         if last == 0 {
             return Err(VerifyError::Length);
@@ -86,7 +88,8 @@ fn check_path<'a>(
     while node & 1 == 1 {
         (node, last) = (node >> 1, last >> 1);
     }
-    let (mut old_hash, mut new_hash) = (first, first);
+    let mut old_hash = first;
+    let mut new_hash = first;
     for hash in path {
         if last == 0 {
             return Err(VerifyError::Length);

@@ -132,7 +132,8 @@ impl Node {
             .directory
             .trust(configured.filter(|(id, _)| trusted.contains(id)));
         let service_state = ServiceState::new(&shared);
-        let (readers, backups) = (TransferPolicy::default(), BackupHandle::default());
+        let readers = TransferPolicy::default();
+        let backups = BackupHandle::default();
         let raft = RaftNode::new(NodeParts {
             id: shared.config.node_id,
             config: RaftConfig {
@@ -310,7 +311,8 @@ impl Node {
             shared.config.data_groups,
             self.replicas.start_stored(&control).await?,
         );
-        let (traffic, peers) = (shared.traffic.clone(), shared.peers.clone());
+        let traffic = shared.traffic.clone();
+        let peers = shared.peers.clone();
         let remote = RemoteParts {
             directory: shared.directory.clone(),
             keyring: Arc::clone(&shared.keyring),
@@ -326,7 +328,8 @@ impl Node {
     /// Creates this node's services, once its groups are running. Long-running calls end when `stopping` is
     /// cancelled.
     pub fn services(&self, stopping: CancellationToken) -> Result<Services, NodeError> {
-        let (shared, groups) = (&self.shared, self.shared.groups()?);
+        let shared = &self.shared;
+        let groups = self.shared.groups()?;
         let keys = Keys::new(Arc::clone(&shared.keyring), Arc::clone(&groups), &self.tasks);
         let context = Arc::new(CallContext::new(shared, groups, keys, stopping));
         self.context.get_or_init(|| Arc::downgrade(&context));

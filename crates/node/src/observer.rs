@@ -52,7 +52,8 @@ impl Observer {
         }
         if let Some(control) = shared.group(GroupId::CONTROL) {
             let _guard = shared.keyring.update_lock();
-            let (former, mut rules_changed) = (shared.keyring.unsealed().ok(), false);
+            let former = shared.keyring.unsealed().ok();
+            let mut rules_changed = false;
             let reconciled = control.with_view(|view| {
                 shared.directory.revocations().reconcile(view)?;
                 self.readers.reconcile(view)?;

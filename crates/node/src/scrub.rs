@@ -57,18 +57,21 @@ struct Scrub {
 
 /// Scrubs all groups until the node shuts down.
 pub(crate) async fn scrub(shared: Arc<NodeContext>, file: Option<PathBuf>) -> Result<(), NodeError> {
-    let (mut scrubs, mut resumed) = (BTreeMap::<GroupId, Scrub>::new(), Positions::new());
+    let mut scrubs = BTreeMap::<GroupId, Scrub>::new();
+    let mut resumed = Positions::new();
     if let Some(file) = file.clone() {
         resumed = decode(&shared.blocking(move || fs::read(file)).await?.unwrap_or_default());
     }
-    let (mut saved, mut save_due) = (resumed.clone(), Instant::now() + SAVE_INTERVAL);
+    let mut saved = resumed.clone();
+    let mut save_due = Instant::now() + SAVE_INTERVAL;
     loop {
         let positions = Positions::from_iter(scrubs.values().map(|it| (it.group, it.position())));
         if let Some(file) = &file
             && Instant::now() >= save_due
             && positions != saved
         {
-            let (file, bytes) = (file.clone(), encode(&positions));
+            let file = file.clone();
+            let bytes = encode(&positions);
             if let Err(error) = shared.blocking(move || fs::write(file, bytes)).await? {
                 tracing::debug!(%error, "the position of the scrub was not saved");
             }

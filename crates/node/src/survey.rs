@@ -257,7 +257,8 @@ mod tests {
 
     #[test]
     fn a_group_that_no_replica_described_has_the_voters_of_the_table() {
-        let (mut view, assigned) = (proto::Group::default(), NodeSet::from([NodeId(3)]));
+        let mut view = proto::Group::default();
+        let assigned = NodeSet::from([NodeId(3)]);
         assert_eq!(voter_sets(&view, assigned.clone())[0], assigned);
         view.voters = vec![1];
         assert_eq!(voter_sets(&view, assigned), [NodeSet::from([NodeId(1)])]);

@@ -111,7 +111,8 @@ pub fn tolerance(facts: &Facts, without: &NodeSet) -> Vec<Tolerance> {
 
 /// Returns why these nodes must not stop now. Empty if they may.
 pub fn stop_obstacles(facts: &Facts, nodes: &NodeSet) -> Vec<String> {
-    let (before, after) = (tolerance(facts, &NodeSet::new()), tolerance(facts, nodes));
+    let before = tolerance(facts, &NodeSet::new());
+    let after = tolerance(facts, nodes);
     let mut reasons = Vec::new();
     for ((quorum, before), after) in facts.quorums.iter().zip(before).zip(after) {
         // Only another export helps then, and that may need a restart.
@@ -127,7 +128,8 @@ pub fn stop_obstacles(facts: &Facts, nodes: &NodeSet) -> Vec<String> {
             absent if absent.is_empty() => String::new(),
             absent => format!("; already {absence}: {}", list(&absent)),
         };
-        let (left, all) = (after.available.len(), list(&quorum.members()));
+        let left = after.available.len();
+        let all = list(&quorum.members());
         reasons.push(format!(
             "{} would have {lack}, with {left} of its nodes ({all}){absent}",
             quorum.part

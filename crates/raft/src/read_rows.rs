@@ -51,7 +51,8 @@ fn within<T>(job: &'static str, work: impl FnOnce() -> T) -> T {
 
 /// Runs a job, which is named after the function that defines it.
 pub async fn as_job<F: Future>(job: F) -> F::Output {
-    let (name, mut job) = (std::any::type_name::<F>(), pin!(job));
+    let name = std::any::type_name::<F>();
+    let mut job = pin!(job);
     within(name, || add(0));
     poll_fn(|context| within(name, || job.as_mut().poll(context))).await
 }

@@ -186,7 +186,8 @@ mod tests {
             let (sender, receiver) = channel(0);
             let woken = Arc::new(Mutex::new(Vec::new()));
             let tasks = [3, 1, 2, 5, 4].map(|name| {
-                let (mut receiver, woken) = (receiver.clone(), Arc::clone(&woken));
+                let mut receiver = receiver.clone();
+                let woken = Arc::clone(&woken);
                 tokio::spawn(async move {
                     receiver.changed().await.unwrap();
                     woken.lock().unwrap().push(name);

@@ -73,7 +73,8 @@ impl Relay {
     async fn round(&mut self) -> Result<(), Failure> {
         let mut token = String::new();
         while !self.schedule.is_round_full() {
-            let (outbox, current) = (&self.outbox, token.as_str());
+            let outbox = &self.outbox;
+            let current = token.as_str();
             let pull = move || async move {
                 let started = Instant::now();
                 outbox.pull(current, PAGE_SIZE).await.map(|page| (page, started))
@@ -129,7 +130,8 @@ impl Relay {
             .await?
         {
             Attempt::Delivered => {
-                let (outbox, ids) = (&self.outbox, std::slice::from_ref(&notification.id));
+                let outbox = &self.outbox;
+                let ids = std::slice::from_ref(&notification.id);
                 persist(self.format, || outbox.ack(ids)).await?;
                 self.schedule.delivered(notification);
             }

@@ -76,7 +76,8 @@ impl Outbox {
 
     /// Explains on standard error that the transfer is blocked, and how to permit it.
     pub fn warn_blocked(&self, format: Output) {
-        let (tenant, name) = (self.tenant(), &self.recipient);
+        let tenant = self.tenant();
+        let name = &self.recipient;
         let message = format!(
             "updates and links are held back, because {name} is in a third country and has no valid transfer \
              instrument; record one with `eunoe document add --kind scc --party {name} --expires DATE \

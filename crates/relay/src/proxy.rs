@@ -68,7 +68,8 @@ mod tests {
 
     #[test]
     fn https_proxy_is_preferred_and_an_unusable_variable_is_reported() {
-        let (all, socks) = (("ALL_PROXY", "http://all:1"), ("ALL_PROXY", "socks5://all:1"));
+        let all = ("ALL_PROXY", "http://all:1");
+        let socks = ("ALL_PROXY", "socks5://all:1");
         assert_eq!(chosen(&[all, ("https_proxy", "secure:2")]), (Some(2), vec![]));
         assert_eq!(chosen(&[all, ("HTTPS_PROXY", "")]), (Some(1), vec![]));
         assert_eq!(chosen(&[socks]), (None, vec!["ALL_PROXY"]));

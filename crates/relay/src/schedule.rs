@@ -187,7 +187,8 @@ mod tests {
 
     #[test]
     fn a_failure_holds_back_only_the_same_person() {
-        let (mut schedule, now) = (Schedule::new(), Instant::now());
+        let mut schedule = Schedule::new();
+        let now = Instant::now();
         let items = [
             item("bad", "anna", &[]),
             item("link", "visitor", &["anna"]),
@@ -213,8 +214,10 @@ mod tests {
 
     #[test]
     fn the_backoff_and_the_pause_grow_to_their_limits() {
-        let (mut schedule, mut now) = (Schedule::new(), Instant::now());
-        let (items, mut waits) = ([item("bad", "anna", &[])], Vec::new());
+        let mut schedule = Schedule::new();
+        let mut now = Instant::now();
+        let items = [item("bad", "anna", &[])];
+        let mut waits = Vec::new();
         for _ in 0..13 {
             now += waits.last().copied().unwrap_or(Duration::ZERO);
             assert_eq!(offer(&mut schedule, &items, now), "bad");
@@ -235,7 +238,8 @@ mod tests {
             (minute, minute),
             (Duration::MAX, BACKOFF_MAX),
         ] {
-            let (mut schedule, now) = (Schedule::new(), Instant::now());
+            let mut schedule = Schedule::new();
+            let now = Instant::now();
             let item = item("bad", "anna", &[]);
             assert!(schedule.admit(&item, now));
             schedule.failed(&item, Some(asked), now);
@@ -249,7 +253,8 @@ mod tests {
 
     #[test]
     fn a_notification_that_is_due_but_held_back_causes_no_busy_loop() {
-        let (mut schedule, now) = (Schedule::new(), Instant::now());
+        let mut schedule = Schedule::new();
+        let now = Instant::now();
         let items = [item("bad-erasure", "anna", &[]), item("bad-update", "anna", &[])];
         assert_eq!(offer(&mut schedule, &items[1..], now), "bad-update");
         schedule.end_round(DAY, now);
@@ -259,7 +264,8 @@ mod tests {
 
     #[test]
     fn backoffs_are_bounded_and_end_with_their_notifications() {
-        let (mut schedule, now) = (Schedule::new(), Instant::now());
+        let mut schedule = Schedule::new();
+        let now = Instant::now();
         let items = Vec::from_iter((0..=BACKOFFS_MAX).map(|number| item(&format!("bad{number}"), "", &[])));
         offer(&mut schedule, &items, now);
         schedule.end_round(DAY, now);

@@ -108,7 +108,8 @@ mod tests {
 
     fn header(saved: &[&[u8]], adds_decoded: bool) -> String {
         let secrets = Vec::from_iter(saved.iter().map(|saved| Secret::parse(saved).unwrap()));
-        let (id, body) = ("msg_p5jXN8AQM9LWM0D4loKWxJek", r#"{"test": 2432232314}"#);
+        let id = "msg_p5jXN8AQM9LWM0D4loKWxJek";
+        let body = r#"{"test": 2432232314}"#;
         sign(&secrets, adds_decoded, id, 1_614_265_330, body)
     }
 
@@ -125,7 +126,8 @@ mod tests {
 
     #[test]
     fn a_rotation_signs_with_both_secrets() {
-        let (old, new) = (format!("whsec_{KEY}"), b"a secret that is not base64!");
+        let old = format!("whsec_{KEY}");
+        let new = b"a secret that is not base64!";
         assert_eq!(
             header(&[old.as_bytes(), new], true),
             format!("{SIGNATURE} {}", signature(new))

@@ -216,9 +216,11 @@ mod tests {
 
     #[test]
     fn filters_with_the_same_words_have_them_all_and_rarely_seem_to_have_another() {
-        let (key, text) = (key(), Vec::from_iter((0..60).map(word)).join(" "));
+        let key = key();
+        let text = Vec::from_iter((0..60).map(word)).join(" ");
         let blocks = Vec::from_iter((0..2_000u128).map(|number| {
-            let (owner, mut contents) = (Kid(number.to_be_bytes()), Contents::new(&key));
+            let owner = Kid(number.to_be_bytes());
+            let mut contents = Contents::new(&key);
             contents.add_words(&text);
             (owner, contents.into_block(Kid([9; 16]), owner, |_| false))
         }));
@@ -241,7 +243,8 @@ mod tests {
 
     #[test]
     fn a_block_with_a_fenced_key_has_no_hash_and_is_a_candidate_for_everything() {
-        let (key, [tenant, owner, author]) = (key(), [1, 2, 3].map(|byte| Kid([byte; 16])));
+        let key = key();
+        let [tenant, owner, author] = [1, 2, 3].map(|byte| Kid([byte; 16]));
         let mut contents = Contents::new(&key);
         contents.add_keys([tenant, owner, author]);
         contents.add_words("refund");
@@ -252,7 +255,8 @@ mod tests {
 
     #[test]
     fn no_text_outgrows_the_buffer_for_its_folded_form() {
-        let (mut text, mut folded) = (String::new(), String::new());
+        let mut text = String::new();
+        let mut folded = String::new();
         for c in '\0'..=char::MAX {
             text.clear();
             folded.clear();

@@ -67,9 +67,11 @@ impl Shape {
     /// Whether a filter seems to have a hash.
     pub(crate) fn contains(self, filter: &[u32], hash: u64, salt: u64) -> bool {
         let place = self.place(hash, salt);
-        let (bucket, wanted) = ((place >> 32) as usize, place & u64::from(u32::MAX));
+        let bucket = (place >> 32) as usize;
+        let wanted = place & u64::from(u32::MAX);
         // The bucket starts after as many zeros as there are buckets before it.
-        let (mut word, mut left) = (0, bucket);
+        let mut word = 0;
+        let mut left = bucket;
         while left > filter[word].count_zeros() as usize {
             (word, left) = (word + 1, left - filter[word].count_zeros() as usize);
         }

@@ -121,8 +121,10 @@ impl SearchIndex {
         if epoch <= self.epoch() {
             return Ok(());
         }
-        let (mut erased, mut count) = (Vec::new(), forgotten.erased);
-        let (mut tenants, epoch_key) = (BTreeSet::new(), next_key(&forgotten.epoch_key)?);
+        let mut erased = Vec::new();
+        let mut count = forgotten.erased;
+        let mut tenants = BTreeSet::new();
+        let epoch_key = next_key(&forgotten.epoch_key)?;
         while let batch @ [_, ..] = &control::erased_keys(control, count, limits::PAGE_MAX)?[..] {
             count += batch.len() as u64;
             erased.extend(batch.iter().map(short));

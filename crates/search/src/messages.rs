@@ -216,7 +216,8 @@ impl Table {
 
     /// Makes a conversation's entry reflect the view, with the blocks that may have changed left to be built.
     fn mark(&mut self, view: &dyn StateView, id: &ConversationId) -> Result<(), Fault> {
-        let (owner, shard) = (id.kid(), self.shard(id.shard()));
+        let owner = id.kid();
+        let shard = self.shard(id.shard());
         let floor = shard.coverage.map_or(TOP, |it| it.floor);
         let head = data::head(view, id)?.filter(|head| (head.activity(), *id) >= floor);
         let (Some(head), Some(row)) = (head, data::conversation(view, id)?) else {

@@ -104,7 +104,8 @@ where
     B: tonic::codegen::Body<Data = Bytes> + Send + 'static,
     B::Error: Into<Box<dyn Error + Send + Sync>>,
 {
-    let (close, stopping) = (CancellationToken::new(), CancellationToken::new());
+    let close = CancellationToken::new();
+    let stopping = CancellationToken::new();
     let incoming = acceptor.incoming(listener, close.clone());
     // No connection outlives this future, even if it is dropped.
     let _close = close.clone().drop_guard();

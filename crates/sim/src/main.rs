@@ -109,9 +109,11 @@ fn main() -> ExitCode {
         failpoints: arguments.failpoints,
         ..Options::default()
     };
-    let (next, end) = (AtomicU64::new(arguments.first), arguments.first + arguments.seeds);
+    let next = AtomicU64::new(arguments.first);
+    let end = arguments.first + arguments.seeds;
     let failed = Mutex::new(BTreeSet::new());
-    let (coverage, started) = (Coverage::default(), Instant::now());
+    let coverage = Coverage::default();
+    let started = Instant::now();
     std::thread::scope(|scope| {
         for _ in 0..arguments.threads.max(1) {
             scope.spawn(|| {

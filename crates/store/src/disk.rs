@@ -72,7 +72,8 @@ pub(crate) fn parent(path: &Path) -> Result<&Path, Fault> {
 /// Renames `from` to `to` and makes it durable in both directories.
 pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), Fault> {
     fs::rename(from, to).map_err(fault("rename", from))?;
-    let (source, target) = (parent(from)?, parent(to)?);
+    let source = parent(from)?;
+    let target = parent(to)?;
     sync_dir(target)?;
     if source != target {
         sync_dir(source)?;
@@ -232,7 +233,8 @@ mod tests {
     #[test]
     fn slow_removal_deletes_the_directory_and_keeps_hard_links() {
         let temp_dir = tempfile::tempdir().unwrap();
-        let (dir, other) = (temp_dir.path().join("snapshot"), temp_dir.path().join("other"));
+        let dir = temp_dir.path().join("snapshot");
+        let other = temp_dir.path().join("other");
         fs::create_dir_all(dir.join("state")).unwrap();
         let large = vec![7; usize::try_from(LARGE_BYTES).unwrap()];
         for name in ["state/1", "state/2", "state/3"] {

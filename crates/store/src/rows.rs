@@ -51,7 +51,8 @@ pub(crate) fn take(
     range: &ScanRange<'_>,
     rows: impl Iterator<Item = Result<Row, Fault>>,
 ) -> Result<Vec<Row>, Fault> {
-    let (mut taken, mut budget) = (Vec::new(), ScanBudget::of(range));
+    let mut taken = Vec::new();
+    let mut budget = ScanBudget::of(range);
     for row in rows {
         let row = row?;
         let has_more = budget.take(row.1.len());

@@ -16,7 +16,8 @@ pub type Reader = (&'static str, fn(&Bytes) -> bool);
 /// This crate's canonical formats.
 pub const FORMS: &[Form] = &[
     ("numbers", |bytes| {
-        let (mut d, mut e) = (Decoder::new(bytes), Encoder::new());
+        let mut d = Decoder::new(bytes);
+        let mut e = Encoder::new();
         while !d.is_empty() {
             e.varint(d.varint()?);
         }
@@ -40,7 +41,8 @@ pub fn text(bytes: &[u8]) -> Result<&str, DecodeError> {
 
 /// Re-encodes values of every kind, each prefixed with a byte that selects its kind.
 fn values(bytes: &Bytes) -> Result<Bytes, DecodeError> {
-    let (mut d, mut e) = (Decoder::new(bytes), Encoder::new());
+    let mut d = Decoder::new(bytes);
+    let mut e = Encoder::new();
     while !d.is_empty() {
         let kind = d.u8()?;
         e.u8(kind);

@@ -186,8 +186,10 @@ mod tests {
 
     #[test]
     fn the_order_of_arguments_does_not_matter_and_the_stored_order_does() {
-        let (a, b) = (key(KeyKind::Subject, 1), key(KeyKind::Subject, 2));
-        let (c, t) = (key(KeyKind::Conv, 0), key(KeyKind::Tenant, 0));
+        let a = key(KeyKind::Subject, 1);
+        let b = key(KeyKind::Subject, 2);
+        let c = key(KeyKind::Conv, 0);
+        let t = key(KeyKind::Tenant, 0);
         let refs = KeyRefs::new([t, b, c, a]).expect("valid");
         assert_eq!(refs.as_slice(), [a, b, c, t]);
         let mut e = Encoder::new();

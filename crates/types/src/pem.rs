@@ -98,7 +98,8 @@ impl Contents {
 
 /// Returns all certificates of a file. It may also contain their key.
 pub fn certificates(file: &[u8]) -> Result<Contents, PemError> {
-    let (text, mut contents) = (text_file::normalize(file), Contents::default());
+    let text = text_file::normalize(file);
+    let mut contents = Contents::default();
     for block in blocks(&text, &mut contents.skipped)? {
         match block.kind() {
             Kind::Certificate => contents.add(&block, CERTIFICATE)?,
@@ -111,7 +112,8 @@ pub fn certificates(file: &[u8]) -> Result<Contents, PemError> {
 
 /// Returns the first private key of a file. It may also contain certificates.
 pub fn private_key(file: &[u8]) -> Result<Contents, PemError> {
-    let (text, mut contents) = (text_file::normalize(file), Contents::default());
+    let text = text_file::normalize(file);
+    let mut contents = Contents::default();
     let mut is_encrypted = false;
     for block in blocks(&text, &mut contents.skipped)? {
         match block.kind() {
@@ -171,7 +173,8 @@ impl Block<'_> {
 
     /// The body without white space, and without the line feeds that JSON escapes.
     fn base64(&self) -> Option<Vec<u8>> {
-        let (mut digits, mut rest) = (Vec::with_capacity(self.body.len()), self.body);
+        let mut digits = Vec::with_capacity(self.body.len());
+        let mut rest = self.body;
         loop {
             rest = match rest {
                 [] => return Some(digits).filter(|digits| !digits.is_empty()),
@@ -203,13 +206,16 @@ fn is_blank(mut text: &[u8]) -> bool {
 /// Returns the blocks that start a line or follow another block. One that follows other text may have been
 /// disabled deliberately, so it is never used.
 fn blocks<'a>(text: &'a [u8], skipped: &mut Vec<Skipped>) -> Result<Vec<Block<'a>>, PemError> {
-    let (mut blocks, mut rest, mut line) = (Vec::new(), text, 1);
+    let mut blocks = Vec::new();
+    let mut rest = text;
+    let mut line = 1;
     let lines_in = |text: &[u8]| text.iter().filter(|byte| **byte == b'\n').count();
     loop {
         let start = find(rest, START);
         let before = &rest[..start.unwrap_or(rest.len())];
         if let Some(end) = find(before, END) {
-            let (line, what) = (line + lines_in(&before[..end]), "an END line without its start");
+            let line = line + lines_in(&before[..end]);
+            let what = "an END line without its start";
             skipped.push(Skipped { line, what });
         }
         let Some(start) = start else { break };
@@ -242,7 +248,8 @@ fn block_in(text: &[u8], line: usize) -> Option<(Block<'_>, usize)> {
     let after = &text[label.len() + DASHES.len()..];
     let end = find(after, END)?;
     let marker = [END, label, DASHES].concat();
-    let (body, length) = (&after[..end], label.len() + DASHES.len() + end + marker.len());
+    let body = &after[..end];
+    let length = label.len() + DASHES.len() + end + marker.len();
     after[end..]
         .starts_with(&marker)
         .then_some((Block { line, label, body }, length))
@@ -264,7 +271,8 @@ mod tests {
 
     #[test]
     fn every_certificate_is_found_however_the_file_was_saved() {
-        let (first, second) = (block("CERTIFICATE", "QUJD"), block("CERTIFICATE", "RA=="));
+        let first = block("CERTIFICATE", "QUJD");
+        let second = block("CERTIFICATE", "RA==");
         let clean = format!("{first}{second}");
         for saved in [
             clean.clone(),
@@ -321,7 +329,8 @@ mod tests {
 
     #[test]
     fn an_unusable_file_is_refused_with_its_cause() {
-        let (key, certificate) = (block("PRIVATE KEY", "S0VZ"), block("CERTIFICATE", "QUJD"));
+        let key = block("PRIVATE KEY", "S0VZ");
+        let certificate = block("CERTIFICATE", "QUJD");
         let legacy = "Proc-Type: 4,ENCRYPTED\nDEK-Info: AES-256-CBC,00\n\nS0VZ";
         for (file, expected) in [
             (" \n".to_owned(), PemError::Empty),

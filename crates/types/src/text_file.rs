@@ -16,7 +16,8 @@ pub fn normalize(bytes: &[u8]) -> Vec<u8> {
         [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => from_utf16(bytes, u16::from_be_bytes),
         _ => bytes.to_vec(),
     };
-    let (mut read, mut written) = (0_usize, 0_usize);
+    let mut read = 0_usize;
+    let mut written = 0_usize;
     while let Some(&byte) = text.get(read) {
         // Concatenated files, such as a certificate chain, have a mark at the start of each part.
         let starts_line = written == 0 || text[written - 1] == b'\n';

@@ -185,7 +185,9 @@ fn has_digit(text: &str) -> bool {
 /// Returns how many of the patterns together spell the first words of `text`, without regard to spaces. It is
 /// zero unless they contain a digit.
 fn spelt(patterns: &[String], mut text: &[u8]) -> usize {
-    let (mut count, mut length, mut is_number) = (0, 0, false);
+    let mut count = 0;
+    let mut length = 0;
+    let mut is_number = false;
     for (index, pattern) in patterns.iter().enumerate() {
         for byte in pattern.bytes().filter(|byte| *byte != b' ') {
             match text.strip_prefix(b" ").unwrap_or(text).strip_prefix(&[byte]) {

@@ -27,7 +27,8 @@ pub(crate) fn verify(
         .verify(policy)
         .map_err(|error| invalid(error.to_string()))?;
     if !logged.statement.belongs_to(receipt) {
-        let (other, own) = (hex(&logged.statement.erasure), hex(&receipt.facts().request));
+        let other = hex(&logged.statement.erasure);
+        let own = hex(&receipt.facts().request);
         return Err(invalid(format!("it is about erasure {other}, not {own}")));
     }
     Ok(AnnexReport {
@@ -92,7 +93,8 @@ impl AnnexReport {
 }
 
 fn recipient_json(recipient: &AnnexRecipient) -> Value {
-    let (name, state) = (&recipient.name, recipient.delivery.name());
+    let name = &recipient.name;
+    let state = recipient.delivery.name();
     match &recipient.delivery {
         Delivery::Pending => json!({"name": name, "state": state}),
         Delivery::Acknowledged { by, time_ms } => {

@@ -67,7 +67,9 @@ impl VerifiedReceipt {
     /// Formats the verdict for scripts. It includes the target that the ticket names, because a genuine
     /// ticket may belong to another person.
     pub fn json(&self) -> Value {
-        let (receipt, verdict, ticket) = (&self.receipt, &self.verdict, self.ticket.as_ref());
+        let receipt = &self.receipt;
+        let verdict = &self.verdict;
+        let ticket = self.ticket.as_ref();
         let facts = &verdict.facts;
         let assumptions = verdict.assumptions.iter();
         let assumptions: BTreeMap<&str, &str> = assumptions.map(|one| (one.id, one.text)).collect();
@@ -129,7 +131,8 @@ fn ticket_reference(ticket: &Ticket, kind: Kind) -> String {
 /// Describes the ticket's target for text output. Names are quoted, so that a control character or an
 /// invisible one cannot make one name look like another.
 pub(crate) fn describe_target(ticket: &Ticket, kind: Kind) -> String {
-    let (name, tenant) = (ticket_reference(ticket, kind), ticket.tenant());
+    let name = ticket_reference(ticket, kind);
+    let tenant = ticket.tenant();
     match name.is_empty() {
         true => format!("the tenant {tenant:?}"),
         false => format!("{name:?} of the tenant {tenant:?}"),

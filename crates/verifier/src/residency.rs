@@ -141,13 +141,15 @@ fn key_change_json(one: &KeyChange) -> Value {
 }
 
 fn key_change_text(one: &KeyChange) -> String {
-    let (key, announced) = (hex(&one.spki_sha256), time(one.announced_ms));
+    let key = hex(&one.spki_sha256);
+    let announced = time(one.announced_ms);
     let Approvals { by, of } = &one.verdicts;
     let used = match one.used_ms {
         Some(used) => format!("used from {}", time(used)),
         None => "no use recorded".to_owned(),
     };
-    let (count, by) = (by.len(), list(by));
+    let count = by.len();
+    let by = list(by);
     format!("  new key {key} announced {announced}, {used}; {count} of {of} nodes approved it: {by}")
 }
 
@@ -172,8 +174,10 @@ fn transfer_json(one: &Transfer) -> Value {
 /// Describes the transfer instruments and the read counts by country.
 fn transfers_text(residency: &Residency) -> impl Iterator<Item = String> {
     let transfers = residency.transfers.iter().map(|one| {
-        let (country, instrument) = (printable(&one.country), printable(&one.instrument));
-        let (since, evidence) = (time(one.time_ms), hex(&one.evidence));
+        let country = printable(&one.country);
+        let instrument = printable(&one.instrument);
+        let since = time(one.time_ms);
+        let evidence = hex(&one.evidence);
         format!("clients in {country}  may read under {instrument} since {since}, evidence {evidence}")
     });
     let reads = residency.reads.iter().map(|(country, count)| match &**country {
@@ -202,7 +206,8 @@ fn distance_json(one: &Distance) -> Value {
 /// Describes the site coordinates and the measured distance bounds between nodes.
 fn distances_text(residency: &Residency) -> impl Iterator<Item = String> {
     let sites = residency.sites.iter().map(|(name, record)| {
-        let (name, evidence) = (printable(name), hex(&record.evidence));
+        let name = printable(name);
+        let evidence = hex(&record.evidence);
         format!("site {name}  at {}, evidence {evidence}", record.coordinates)
     });
     let distances = residency.distances.iter().map(|one| {
@@ -248,7 +253,8 @@ fn node_text((id, node): (&u64, &NodeHistory)) -> Vec<String> {
         time(node.admitted_ms)
     )];
     lines.extend(node.verdicts.as_ref().map(|Approvals { by, of }| {
-        let (count, by) = (by.len(), list(by));
+        let count = by.len();
+        let by = list(by);
         format!("  {count} of {of} nodes approved its certificate: {by}")
     }));
     lines.extend(node.key_changes.iter().map(key_change_text));
@@ -256,21 +262,24 @@ fn node_text((id, node): (&u64, &NodeHistory)) -> Vec<String> {
         let until = one
             .until
             .map_or_else(|| "now".to_owned(), |(until, _)| time(until));
-        let (from, reason) = (time(one.from_ms), printable(&one.reason));
+        let from = time(one.from_ms);
+        let reason = printable(&one.reason);
         format!(
             "  suspended {from} to {until}: {reason}, evidence {}",
             hex(&one.evidence)
         )
     }));
     lines.extend(node.documents.iter().map(|one| {
-        let (kind, since) = (printable(&one.kind), time(one.time_ms));
+        let kind = printable(&one.kind);
+        let since = time(one.time_ms);
         format!(
             "  {kind} document recorded {since}, evidence {}",
             hex(&one.evidence)
         )
     }));
     lines.extend(node.claims.last().map(|one| {
-        let (operator, provider) = (printable(&one.operator), printable(&one.provider));
+        let operator = printable(&one.operator);
+        let provider = printable(&one.provider);
         format!(
             "  operator jurisdiction {operator}, provider jurisdiction {provider}, as declared by the \
                  operator; evidence {}",
@@ -307,7 +316,8 @@ fn as_text(origin: &str, residency: &Residency, agreement: &Agreement) -> String
         )
     }));
     lines.extend(residency.sinks.iter().map(|sink| {
-        let (kind, site) = (printable(&sink.kind), printable(&sink.site));
+        let kind = printable(&sink.kind);
+        let site = printable(&sink.site);
         format!("{kind}  {site}  since {}", time(sink.time_ms))
     }));
     lines.extend(transfers_text(residency));

@@ -107,12 +107,15 @@ impl Statement {
             sinks.map(|sink| format!("The log records a destination ({}) at {}.", sink.kind, sink.site));
         statement.proved.extend(sinks);
         statement.proved.extend(residency.transfers.iter().map(|one| {
-            let (country, instrument, at) = (&one.country, &one.instrument, time(one.time_ms));
+            let country = &one.country;
+            let instrument = &one.instrument;
+            let at = time(one.time_ms);
             format!("At {at}, the transfer instrument for clients in {country} was set to {instrument}.")
         }));
         let impossible = residency.distances.iter().filter(|one| one.is_too_near());
         statement.warnings.extend(impossible.map(|one| {
-            let (peer, by) = (one.peer, one.by);
+            let peer = one.peer;
+            let by = one.by;
             format!("Node {peer} responded to node {by} faster than their declared sites allow.")
         }));
         statement.proved.extend(within.map(|km| {

@@ -40,7 +40,8 @@ pub(crate) fn gap_json(gap: &LedgerGap) -> Value {
 
 /// Describes a gap of the ledger, without a final full stop.
 pub fn gap_text(gap: &LedgerGap) -> String {
-    let (since, until) = (time_text(gap.since_time.as_ref()), gap.until_time.as_ref());
+    let since = time_text(gap.since_time.as_ref());
+    let until = gap.until_time.as_ref();
     let until = until.map_or("now".to_owned(), |until| time_text(Some(until)));
     let cause = match gap.node_id {
         0 => "entries were lost".to_owned(),
@@ -72,10 +73,8 @@ pub fn access_json(access: &Access) -> Map<String, Value> {
 
 /// Formats an access for a terminal.
 pub fn access_text(access: &Access) -> String {
-    let (first, last) = (
-        time_text(access.first_time.as_ref()),
-        time_text(access.last_time.as_ref()),
-    );
+    let first = time_text(access.first_time.as_ref());
+    let last = time_text(access.last_time.as_ref());
     let reader = access.reader.as_ref().map(accessor_text).unwrap_or_default();
     let details = labelled(&[
         ("id", &access.conversation_id),
@@ -83,7 +82,8 @@ pub fn access_text(access: &Access) -> String {
         ("purpose", &access.purpose),
         ("country", &access.country),
     ]);
-    let (kind, reads) = (spelling(kind(access)), counted(access.reads, "read"));
+    let kind = spelling(kind(access));
+    let reads = counted(access.reads, "read");
     match access.open {
         true => format!("{first}  {reader}  {kind}{details}  at least {reads}, until {last} at the latest"),
         false => format!("{first}  {reader}  {kind}{details}  {reads} until {last}"),

@@ -35,7 +35,8 @@ pub async fn fetch_record(global: &Global) -> Result<RecordOfProcessing, Failure
 
 /// Returns the tenant's breaches, earliest deadline first.
 pub async fn list_breaches(client: &Client) -> Result<Vec<Breach>, Failure> {
-    let (mut breaches, mut page_token) = (Vec::<Breach>::new(), String::new());
+    let mut breaches = Vec::<Breach>::new();
+    let mut page_token = String::new();
     loop {
         let request = ListBreachesRequest {
             page_token,

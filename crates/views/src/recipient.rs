@@ -51,10 +51,8 @@ pub fn notification_text(notification: &Notification) -> String {
             &attribute_texts(&notification.attributes).join(", "),
         ),
     ]);
-    let (kind, time) = (
-        spelling(kind(notification)),
-        time_text(notification.time.as_ref()),
-    );
+    let kind = spelling(kind(notification));
+    let time = time_text(notification.time.as_ref());
     let restricted = if notification.restricted {
         " (RESTRICTED)"
     } else {
@@ -93,7 +91,9 @@ pub fn status_text(status: &RecipientStatus) -> String {
         TransferBasis::Unspecified => "unknown transfer basis",
     };
     let oldest = labelled(&[("oldest", &time_text(status.oldest_time.as_ref()))]);
-    let (name, country, pending) = (&status.name, &status.country, status.pending);
+    let name = &status.name;
+    let country = &status.country;
+    let pending = status.pending;
     printable(&format!(
         "{name}  {country}  {transfer}  {pending} pending{oldest}"
     ))

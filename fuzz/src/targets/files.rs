@@ -39,7 +39,8 @@ fn temp_dir() -> tempfile::TempDir {
 /// Builds a log from segments, each given as a number, a flag for adding frame checksums, and its content.
 /// Then checks the log and opens it: the check must predict whether a node can open it.
 fn log_directory(script: &Bytes) -> bool {
-    let (temp_dir, mut d) = (temp_dir(), Decoder::new(script));
+    let temp_dir = temp_dir();
+    let mut d = Decoder::new(script);
     let mut is_new = true;
     for _ in 0..PARTS_MAX {
         let part = (|| Ok::<_, DecodeError>((d.u8()?, d.u8()?, d.bytes()?)))();
@@ -81,7 +82,8 @@ fn log_directory(script: &Bytes) -> bool {
 /// Builds a snapshot from a manifest offset, a change to apply there, the manifest's metadata and the
 /// snapshot's files. The check must report it as sound if and only if nothing was changed.
 fn snapshot_directory(script: &Bytes) -> bool {
-    let (temp_dir, mut d) = (temp_dir(), Decoder::new(script));
+    let temp_dir = temp_dir();
+    let mut d = Decoder::new(script);
     let snapshot = temp_dir.path().join("1");
     fs::create_dir_all(snapshot.join("state")).expect("a directory is created");
     let parts = (|| Ok::<_, DecodeError>((d.varint()?, d.u8()?, d.bytes()?)))();
@@ -159,7 +161,8 @@ fn vault_file(script: &Bytes) -> bool {
         static VAULT: Vault = Vault::create();
     }
     VAULT.with(|vault| {
-        let (mut bytes, mut d) = (vault.good.clone(), Decoder::new(script));
+        let mut bytes = vault.good.clone();
+        let mut d = Decoder::new(script);
         for _ in 0..PARTS_MAX {
             let patch = (|| Ok::<_, DecodeError>((d.u8()?, d.varint()?, d.u8()?, d.bytes()?)))();
             let Ok((block, at, good, patch)) = patch else {

@@ -95,7 +95,8 @@ fn applies(machine: &impl Machine, script: &Bytes) -> bool {
 
 /// The rows and replies that a replica would produce.
 fn run(machine: &impl Machine, commands: &[&[u8]], batch: usize) -> Result<(Rows, Vec<Vec<u8>>), Fault> {
-    let (mut rows, mut replies) = (Rows::default(), Vec::new());
+    let mut rows = Rows::default();
+    let mut replies = Vec::new();
     for commands in commands.chunks(batch) {
         let view = rows.clone();
         let mut txn = Txn::new(&view);

@@ -54,7 +54,8 @@ fn changed_proof(bytes: &Bytes, consistency: bool) -> bool {
     let leaves: Vec<Hash> = (0..size).map(|leaf| leaf_hash(&leaf.to_le_bytes())).collect();
     let root = root_of(leaves.iter().copied());
     let end = usize::try_from(first % size).unwrap_or_default();
-    let (index, old) = (first % size, first % size + 1);
+    let index = first % size;
+    let old = first % size + 1;
     let built = if consistency {
         consistency_proof(&leaves[..], old, size)
     } else {

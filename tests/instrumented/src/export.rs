@@ -37,6 +37,7 @@ pub(super) fn key(key: &[u8; SecretKey::BYTES]) {
 fn open() -> Option<Mutex<Export>> {
     let path = std::env::var_os(FILE)?;
     let opened = OpenOptions::new().create(true).append(true).open(path);
-    let (file, written) = (opened.expect("the export file is opened"), BTreeSet::new());
+    let file = opened.expect("the export file is opened");
+    let written = BTreeSet::new();
     Some(Mutex::new(Export { file, written }))
 }

@@ -72,7 +72,8 @@ impl Change {
         let Self::Write { offset, bytes } = self else {
             return;
         };
-        let (mut at, end) = (*offset, offset + bytes.len());
+        let mut at = *offset;
+        let end = offset + bytes.len();
         while at < end {
             let next = ((at / SECTOR_BYTES + 1) * SECTOR_BYTES).min(end);
             if random.below(2) == 0 {

@@ -225,7 +225,8 @@ impl Filesystem for FuseDisk {
         flags: RenameFlags,
         reply: ReplyEmpty,
     ) {
-        let (name, newname) = (name.to_owned(), newname.to_owned());
+        let name = name.to_owned();
+        let newname = newname.to_owned();
         let replace = match flags {
             RenameFlags::RENAME_NOREPLACE => false,
             flags if flags.is_empty() => true,
@@ -297,7 +298,8 @@ impl Filesystem for FuseDisk {
         _lock_owner: Option<LockOwner>,
         reply: ReplyWrite,
     ) {
-        let (bytes, size) = (data.to_vec(), data.len() as u32);
+        let bytes = data.to_vec();
+        let size = data.len() as u32;
         let opened = OFlags::from_bits_retain(flags.0.cast_unsigned());
         self.change(move |model| {
             let mut written = model.write(ino.0, offset, bytes);

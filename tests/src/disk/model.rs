@@ -267,7 +267,8 @@ impl Model {
     }
 
     fn grow(&self, number: u64, length: usize) -> FsResult<()> {
-        let (before, after) = (self.inode(number)?.bytes(), length as u64);
+        let before = self.inode(number)?.bytes();
+        let after = length as u64;
         let more = blocks(after).saturating_sub(blocks(before));
         if more == 0 { Ok(()) } else { self.check_space(more) }
     }

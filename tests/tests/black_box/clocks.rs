@@ -82,10 +82,8 @@ async fn a_jump_of_all_clocks_erases_nothing_and_dates_no_message() {
     let client = cluster.client(TENANT).await;
     put(&cluster, "closing", 30, Some(0)).await;
     let kept = create_chat(&client, "kept").await;
-    let (closing, id) = (
-        open(&client, "bert", "closing").await,
-        create_chat(&client, "anna").await,
-    );
+    let closing = open(&client, "bert", "closing").await;
+    let id = create_chat(&client, "anna").await;
 
     instrumented::set_clock_error(failpoints.path(), FAR_DAYS, &[]);
     until_clocks_are(&cluster, "UNCONFIRMED").await;

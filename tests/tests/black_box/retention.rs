@@ -130,10 +130,8 @@ async fn e23_day_and_conversation_each_expire_by_one_key_and_all_else_stays() {
     assert!(code == Some(0) && output.contains("BUCKET"), "{output}");
 
     // A conversation that expires completely when it is closed, and another conversation that stays open.
-    let (closing, staying) = (
-        open(&client, "closing", "closing").await,
-        create_chat(&client, "staying").await,
-    );
+    let closing = open(&client, "closing", "closing").await;
+    let staying = create_chat(&client, "staying").await;
     for _ in 0..MESSAGES {
         append_text(&client, &closing, "closing", "soon gone")
             .await
@@ -214,10 +212,8 @@ async fn after_purged_the_bytes_are_in_no_file_of_any_node() {
     })
     .await;
     let client = cluster.client(TENANT).await;
-    let (erased, kept) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-    );
+    let erased = create_chat(&client, "anna").await;
+    let kept = create_chat(&client, "bert").await;
     // A follower may lag behind the acks. A read makes it apply them.
     for node in cluster.nodes() {
         let reader = cluster.client_of(node, TENANT).await;
@@ -231,7 +227,8 @@ async fn after_purged_the_bytes_are_in_no_file_of_any_node() {
         assert_eq!(found.len() as u64, MESSAGES);
         Needles::new(&found)
     };
-    let (erased_needles, live_needles) = (needles(&erased), needles(&kept));
+    let erased_needles = needles(&erased);
+    let live_needles = needles(&kept);
     for node in cluster.nodes() {
         assert!(
             !erased_needles.find_below(&cluster.node_dir(node)).0.is_empty(),

@@ -59,7 +59,8 @@ pub(crate) async fn erase(client: &Client, request: RequestErasureRequest) -> Er
 /// Reads a conversation. Returns the readable texts and the number of erased messages.
 pub(crate) async fn read_conversation(client: &Client, id: &str) -> (Vec<String>, u64) {
     let mut pages = client.list_messages(MessageQuery::all(input::by_id(id), PURPOSE));
-    let (mut texts, mut erased) = (Vec::new(), 0);
+    let mut texts = Vec::new();
+    let mut erased = 0;
     while let Some(page) = pages.next_page().await.unwrap() {
         for message in page.messages {
             match message.state() {

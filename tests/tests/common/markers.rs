@@ -108,7 +108,8 @@ fn data(content_type: &str, text: &str) -> Part {
 /// Stores every marker, for the purpose `marketing` where it has one. The conversation is that of a linked visitor.
 pub(crate) async fn plant<'a>(cluster: &'a Cluster, name: &'static str) -> Tenant<'a> {
     let shop = Tenant::new(cluster, name);
-    let (visitor, evidence) = (marker(Value::Link), marker(Value::Decision));
+    let visitor = marker(Value::Link);
+    let evidence = marker(Value::Decision);
     let chat = format!("--ref {} --purpose marketing", marker(Value::ExternalRef));
     for line in [
         format!("policy apply {}", shop.write("policy.toml", POLICY)),
@@ -126,7 +127,8 @@ pub(crate) async fn plant<'a>(cluster: &'a Cluster, name: &'static str) -> Tenan
 }
 
 async fn plant_values(shop: &Tenant<'_>, client: &Client, chat: &str) {
-    let (visitor, purpose) = (marker(Value::Link), "--purpose marketing");
+    let visitor = marker(Value::Link);
+    let purpose = "--purpose marketing";
     let shown = shop.run(&format!("conversation show {chat}")).await;
     let id = shown["id"].as_str().unwrap();
     let file = async |name: &str, content: &str| {

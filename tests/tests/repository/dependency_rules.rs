@@ -89,7 +89,8 @@ fn selecting_one_package_enables_the_features_of_the_workspace() {
             .map(str::to_owned)
             .collect()
     };
-    let (all, selected) = (libraries(&["--workspace"]), libraries(&["--package", FEATURES]));
+    let all = libraries(&["--workspace"]);
+    let selected = libraries(&["--package", FEATURES]);
     let missing: Vec<_> = all.difference(&selected).collect();
     assert!(missing.is_empty(), "tests/features/Cargo.toml lacks {missing:?}");
 }

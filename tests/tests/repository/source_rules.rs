@@ -73,7 +73,8 @@ fn clock_in_a_state_machine_crate_is_detected() {
 
 #[test]
 fn attribute_outside_the_allow_list_is_detected() {
-    let (grpc, telemetry) = ("crates/server/src/grpc/a.rs", "crates/server/src/telemetry/a.rs");
+    let grpc = "crates/server/src/grpc/a.rs";
+    let telemetry = "crates/server/src/telemetry/a.rs";
     let add = ["span.set", "_attribute(", "one);"].concat();
     let make = ["Key", "Value::new(name, text)"].concat();
     let name = ["use open", "telemetry::Context;"].concat();

@@ -23,7 +23,8 @@ impl ContentReader<'_> {
     /// Tries to decrypt a record.
     fn record(&mut self, record: &Record) -> (State, bool) {
         let state = decoded(&record.refs).map_or(State::Unknown, |refs| self.state(&refs));
-        let (realms, name) = (self.realms.clone(), record.name.key());
+        let realms = self.realms.clone();
+        let name = record.name.key();
         let opened = self.content_key(&record.refs).and_then(|key| {
             realms.into_iter().find_map(|realm| {
                 let aad = RecordAad {

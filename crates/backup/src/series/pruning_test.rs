@@ -70,7 +70,9 @@ impl World {
                 files: files.collect(),
             },
         };
-        let (upload, created, node) = (id(term, self.now), TimeMs(self.now), NodeId(1));
+        let upload = id(term, self.now);
+        let created = TimeMs(self.now);
+        let node = NodeId(1);
         let set = SetManifest {
             header: Header {
                 kind: KIND,
@@ -171,7 +173,8 @@ impl World {
 
     fn act(&mut self, action: u8, which: usize, choice: u8) {
         self.now += 1;
-        let (leader, requests) = (self.leaders.len() - 1, self.requests.len());
+        let leader = self.leaders.len() - 1;
+        let requests = self.requests.len();
         match action {
             0 => self.leaders.push(Step::Idle),
             // A process that restarts may go on leading.

@@ -174,7 +174,8 @@ impl Destination {
 
     /// The path of any backup set's manifest.
     pub(crate) fn manifest_path(&self, set: &SetManifest) -> Path {
-        let (kind, name) = (set.header.kind, set.header.name());
+        let kind = set.header.kind;
+        let name = set.header.name();
         match &set.shared {
             Some(shared) => {
                 let upload = shared.upload;

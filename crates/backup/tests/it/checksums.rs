@@ -8,7 +8,8 @@ use crate::mock::Mock;
 #[tokio::test]
 async fn every_upload_and_part_has_a_checksum_unless_switched_off() {
     let dir = tempfile::tempdir().unwrap();
-    let (snapshot, bucket) = (build_snapshot(dir.path()), Mock::bucket().await);
+    let snapshot = build_snapshot(dir.path());
+    let bucket = Mock::bucket().await;
     for upload_checksums in [true, false] {
         let location = DestinationLocation::S3(S3Location {
             upload_checksums,

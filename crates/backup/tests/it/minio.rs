@@ -28,7 +28,8 @@ struct Minio {
 
 impl Minio {
     fn start() -> Self {
-        let (dir, address) = (tempfile::tempdir().unwrap(), format!("127.0.0.1:{}", free_port()));
+        let dir = tempfile::tempdir().unwrap();
+        let address = format!("127.0.0.1:{}", free_port());
         let path = format!("minio-{VERSION}/bin/minio");
         let process = Command::new(program(&path, "scripts/tools/minio.sh"))
             .args(["server", "--quiet", "--address", address.as_str(), "--certs-dir"])
@@ -104,7 +105,8 @@ impl Drop for Minio {
 async fn assert_removal_is_final(minio: &Minio, bucket: &str) {
     let snapshot = build_snapshot(minio.dir.path());
     let destination = minio.destination(bucket, access_key());
-    let (old, new) = (header(1_000), header(2_000));
+    let old = header(1_000);
+    let new = header(2_000);
     for set in [old, new] {
         destination
             .write(set, &[source(&snapshot)], &|_| {})

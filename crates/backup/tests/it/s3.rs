@@ -62,9 +62,11 @@ impl Drop for Moto {
 
 #[tokio::test]
 async fn backup_set_round_trips_through_s3_and_a_missing_bucket_fails() {
-    let (dir, moto) = (tempfile::tempdir().unwrap(), Moto::start());
+    let dir = tempfile::tempdir().unwrap();
+    let moto = Moto::start();
     let snapshot = build_snapshot(dir.path());
-    let (header, sources) = (header(1_000), [source(&snapshot)]);
+    let header = header(1_000);
+    let sources = [source(&snapshot)];
     for prefix in ["", "production/eu"] {
         let destination = Destination::open(&moto.location("eunoe", prefix), REALM).unwrap();
         assert!(destination.list(BackupSetKind::Keys).await.unwrap().is_empty());

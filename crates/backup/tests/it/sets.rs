@@ -147,10 +147,8 @@ async fn backup_set_round_trips() {
 #[tokio::test]
 async fn backup_set_without_a_valid_manifest_does_not_hide_others() {
     let world = World::new();
-    let (good, bad) = (
-        world.write(1_000).await.unwrap(),
-        world.write(2_000).await.unwrap(),
-    );
+    let good = world.write(1_000).await.unwrap();
+    let bad = world.write(2_000).await.unwrap();
     let manifest = world
         .destination_dir()
         .join("data")
@@ -209,7 +207,8 @@ async fn a_changed_truncated_or_lost_file_is_damage() {
     world.fetch().await.unwrap();
 
     // A destination that has vanished is an outage.
-    let (set, back) = (world.newest().await, world.dir.path().join("back"));
+    let set = world.newest().await;
+    let back = world.dir.path().join("back");
     fs::remove_dir_all(world.destination_dir()).unwrap();
     let fetched = world.destination().fetch(&set, &back, &|_| {}).await;
     assert!(matches!(fetched, Err(BackupError::Destination(_))));
@@ -230,10 +229,8 @@ async fn file_corrupted_before_upload_yields_no_backup_set() {
 #[tokio::test]
 async fn removal_invalidates_first_and_a_retry_completes_it() {
     let world = World::new();
-    let (old, new) = (
-        world.write(1_000).await.unwrap(),
-        world.write(2_000).await.unwrap(),
-    );
+    let old = world.write(1_000).await.unwrap();
+    let new = world.write(2_000).await.unwrap();
     let destination = world.destination();
     let set_dir = world.destination_dir().join("data").join(&old.name);
     // Simulate an interrupted removal.

@@ -39,7 +39,8 @@ async fn write(
     let count = |bytes| {
         uploaded.fetch_add(bytes, Ordering::Relaxed);
     };
-    let (sources, parts) = ([source(snapshot)], Vec::new());
+    let sources = [source(snapshot)];
+    let parts = Vec::new();
     let written = destination.complete(
         header(created),
         &sources,
@@ -62,7 +63,8 @@ async fn assert_fetched(destination: &Destination, set: &SetManifest, snapshot: 
 
 pub(crate) async fn assert_only_changes_are_uploaded(destination: &Destination) {
     let dir = tempfile::tempdir().unwrap();
-    let (old, new) = (tables(dir.path(), &[1, 2, 3]), tables(dir.path(), &[2, 3, 4]));
+    let old = tables(dir.path(), &[1, 2, 3]);
+    let new = tables(dir.path(), &[2, 3, 4]);
     let (first, uploaded) = write(destination, 1_000, &old, None).await;
     assert_eq!(uploaded, 3 * TABLE + SMALL);
     let (second, uploaded) = write(destination, 2_000, &new, Some(&first)).await;
@@ -90,7 +92,8 @@ async fn only_changed_files_are_written_to_a_directory_and_pruning_keeps_the_oth
 #[tokio::test]
 async fn a_truncated_file_is_uploaded_again() {
     let dir = tempfile::tempdir().unwrap();
-    let (destination, snapshot) = (directory(&dir.path().join("there")), tables(dir.path(), &[1]));
+    let destination = directory(&dir.path().join("there"));
+    let snapshot = tables(dir.path(), &[1]);
     let (first, _) = write(&destination, 1_000, &snapshot, None).await;
     let table = format!("there/keys/{}/group-0/0.sst", first.header.name());
     fs::write(dir.path().join(table), [1; 10]).unwrap();
@@ -108,10 +111,8 @@ async fn a_bucket_that_does_not_implement_copies_is_reported_and_not_asked_again
     })
     .await;
     let location = DestinationLocation::S3(location(&mock.url, "sets", access_key()));
-    let (destination, dir) = (
-        Destination::open(&location, REALM).unwrap(),
-        tempfile::tempdir().unwrap(),
-    );
+    let destination = Destination::open(&location, REALM).unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let snapshot = tables(dir.path(), &[1]);
     let (first, _) = write(&destination, 1_000, &snapshot, None).await;
     for (created, is_tried) in [(2_000, true), (3_000, false)] {

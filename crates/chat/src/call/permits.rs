@@ -140,7 +140,8 @@ mod tests {
                 per_person: 2,
             },
         ));
-        let (acme, other) = (TenantId::new("acme").unwrap(), TenantId::new("other").unwrap());
+        let acme = TenantId::new("acme").unwrap();
+        let other = TenantId::new("other").unwrap();
         let anna = Reader::Visitor("anna".into());
         let mut permits = vec![
             limiter.acquire(&acme, &anna).unwrap(),

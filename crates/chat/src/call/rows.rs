@@ -52,7 +52,8 @@ impl Rows {
         };
         let (mut rows, next) = match self.collection.is_control() {
             true => {
-                let (control, after) = (groups.control(), self.after.as_ref());
+                let control = groups.control();
+                let after = self.after.as_ref();
                 (
                     control
                         .with_view(|view| record::scan_all(view, self.collection, after, CONTROL_ROWS))??,

@@ -39,7 +39,8 @@ fn decode(token: &str) -> ApiResult<Activity> {
 async fn activities_in(group: DataGroup<'_>, kid: Kid, hides_notes: bool) -> ApiResult<Vec<Activity>> {
     let mut found: Vec<Activity> = Vec::new();
     loop {
-        let (after, rows) = (found.last().map(|(_, id)| *id), limits::PAGE_MAX);
+        let after = found.last().map(|(_, id)| *id);
+        let rows = limits::PAGE_MAX;
         let page = group
             .ask(ActivityOf {
                 kid,
@@ -65,7 +66,8 @@ impl ChatService {
         hides_notes: bool,
         token: Option<&str>,
     ) -> ApiResult<Vec<Activity>> {
-        let (groups, before) = (&self.context.groups, token.map(decode).transpose()?);
+        let groups = &self.context.groups;
+        let before = token.map(decode).transpose()?;
         self.context.records().require(Capability::ActivityOrder).await?;
         let (kids, permitted) = self.listed_subject(tenant, subject, purpose).await?;
         permitted?;
@@ -97,15 +99,14 @@ impl ChatService {
         size: usize,
         token: Option<&str>,
     ) -> ApiResult<(Vec<ConversationView>, Option<String>)> {
-        let (groups, hides_notes) = (
-            &self.context.groups,
-            matches!(caller.reader()?, Reader::Visitor(_)),
-        );
+        let groups = &self.context.groups;
+        let hides_notes = matches!(caller.reader()?, Reader::Visitor(_));
         let tenant = self.context.known_tenant(tenant).await?;
         let mut activities = self
             .activities(&tenant, (subject, purpose), hides_notes, token)
             .await?;
-        let (mut page, mut bytes) = (Vec::new(), 0);
+        let mut page = Vec::new();
+        let mut bytes = 0;
         while let Some(activity @ (_, id)) = activities.pop() {
             if groups.is_in_use(id.kid())?
                 && let Some(view) = self.listed_view(&tenant, caller, &id, purpose).await?

@@ -137,14 +137,10 @@ impl ChatService {
         self.apply_rules(tenant, message)?;
         let id = request_id(&keys, message.request_id.as_deref())?;
         self.empty_if_removed(&cached, id, message)?;
-        let (time, options) = (
-            self.content_date(&cached, message.time)?,
-            self.options(message).await?,
-        );
-        let (writer, about) = (
-            Writer::Named(&message.author, Some(NewMessage { id, purpose, options })),
-            PartInput::all_about(&message.parts),
-        );
+        let time = self.content_date(&cached, message.time)?;
+        let options = self.options(message).await?;
+        let writer = Writer::Named(&message.author, Some(NewMessage { id, purpose, options }));
+        let about = PartInput::all_about(&message.parts);
         let ownership = self
             .gate
             .authorise(tenant, &cached, &message.purpose, writer, &about)

@@ -115,11 +115,13 @@ impl ChatService {
             // Retention periods counted from this time would expire days too early.
             return Err(ApiError::clock_behind());
         }
-        let (conversation, time) = (cached.id, self.date("close_time", time)?);
+        let conversation = cached.id;
+        let time = self.date("close_time", time)?;
         self.ledger
             .note_conversation_change(tenant, caller, ChangeKind::Conversation, &cached)
             .await?;
-        let (groups, group) = (&self.context.groups, self.context.groups.of(&conversation));
+        let groups = &self.context.groups;
+        let group = self.context.groups.of(&conversation);
         let attempt = || async {
             let version = Version::read(groups, &conversation).await?;
             let operation = version.encode(Operation::Close { conversation, time });
@@ -153,7 +155,8 @@ impl ChatService {
         if !is_permitted(permitted)? {
             return Ok((Vec::new(), None));
         }
-        let (mut page, mut bytes) = (Vec::new(), 0);
+        let mut page = Vec::new();
+        let mut bytes = 0;
         let mut cursor = after;
         for _ in 0..SCAN_MAX {
             let Some(id) = self.next_conversation(&kids, cursor.as_ref()).await? else {
@@ -224,7 +227,8 @@ impl ChatService {
         kids: &[Kid],
         after: Option<&ConversationId>,
     ) -> ApiResult<Option<ConversationId>> {
-        let (after, mut first) = (after.copied(), Vec::new());
+        let after = after.copied();
+        let mut first = Vec::new();
         for group in self.context.groups.data() {
             first.extend(
                 kids.iter()
@@ -300,7 +304,8 @@ impl ChatService {
         permitted: &Permitted<EncryptedView>,
         viewer: Viewer,
     ) -> ApiResult<ConversationView> {
-        let (row, (naming, withheld)) = (&permitted.row, self.cipher.decrypt_naming(permitted)?);
+        let row = &permitted.row;
+        let (naming, withheld) = self.cipher.decrypt_naming(permitted)?;
         let mut view = ConversationView {
             id: permitted.id,
             profile: row.profile,

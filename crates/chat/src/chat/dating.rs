@@ -38,7 +38,8 @@ impl ChatService {
     ) -> ApiResult<TimeMs> {
         let time = self.date("time", stated)?;
         if stated.is_some() {
-            let (now, control) = (self.context.groups.clock().date()?, self.context.groups.control());
+            let now = self.context.groups.clock().date()?;
+            let control = self.context.groups.control();
             let periods = control.with_view(|view| {
                 control::retention_periods(view, &cached.tenant(), cached.retention, now)
             })??;

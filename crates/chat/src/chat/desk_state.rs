@@ -24,10 +24,8 @@ fn is_served(record: &Opened<Details>, obsolete: &[ObsoletePurpose]) -> bool {
 
 /// Names the details of a record, or only states that it has some that are withheld.
 fn purpose_of(record: &Opened<Details>, purposes: &[String], is_served: bool) -> Option<DetailPurpose> {
-    let (purpose, details) = (
-        purposes.get(usize::from(*record.name.id.first()?))?.clone(),
-        &record.value,
-    );
+    let purpose = purposes.get(usize::from(*record.name.id.first()?))?.clone();
+    let details = &record.value;
     let named = DetailPurpose {
         labels: details.labels.clone(),
         fields: details.fields.keys().cloned().collect(),
@@ -50,7 +48,8 @@ pub async fn stored_details(
     prefix: &Permitted<RecordName>,
     obsolete: &[ObsoletePurpose],
 ) -> ApiResult<Vec<Opened<Details>>> {
-    let (mut found, mut after) = (Vec::new(), None);
+    let mut found = Vec::new();
+    let mut after = None;
     loop {
         let (page, last) = records
             .fetch_page_permitted::<Details>(prefix, after.as_ref(), limits::PAGE_MAX)

@@ -27,7 +27,8 @@ impl ChatService {
         cached: &CachedConversation,
         mut joined: Option<Kid>,
     ) -> ApiResult<()> {
-        let (id, records) = (&cached.id, self.context.records());
+        let id = &cached.id;
+        let records = self.context.records();
         let journal = self.journal(cached);
         while journal.is_kept(Capability::Journal).await? {
             self.context.barriers(id).await?;
@@ -37,7 +38,8 @@ impl ChatService {
                 .of(id)
                 .ask((DeskOf(*id), ParticipantsOf(*id)))
                 .await?;
-            let (removed, mut writes) = (desk.removed, Vec::new());
+            let removed = desk.removed;
+            let mut writes = Vec::new();
             for (number, row) in (0..).zip(participants) {
                 let entry = Entry::Removal(row.kid);
                 let is_recorded = || ApiResult::Ok(!records.rows(&entry.name(id.kid()), None, 1)?.is_empty());

@@ -72,7 +72,9 @@ impl ChatService {
     /// Records in the control group since when a file is known. Fails if data was lost after that, because the lost origins
     /// and messages would have kept erased people out.
     pub(super) async fn check_file(&self, tenant: &Tenant, file: &OriginFile) -> ApiResult<()> {
-        let (records, groups, kid) = (self.context.records(), &self.context.groups, tenant.key().kid());
+        let records = self.context.records();
+        let groups = &self.context.groups;
+        let kid = tenant.key().kid();
         if !records.supports(Capability::GroupRecovery).await? {
             return Ok(());
         }
@@ -119,7 +121,8 @@ impl ChatService {
 
     /// Adds to the view of an imported conversation whose removal was lost with the conversation.
     pub async fn add_lost_removals(&self, view: &mut ConversationView) -> ApiResult<()> {
-        let (groups, id) = (&self.context.groups, view.id);
+        let groups = &self.context.groups;
+        let id = view.id;
         if self.context.incarnation(groups.last_recovery())? == Incarnation(1) {
             return Ok(());
         }

@@ -71,7 +71,8 @@ impl ChatService {
         let read = self.readable(tenant, reader, name, purpose).await?;
         let visit = self.ledger.visit_conversation(tenant, caller, &read).await?;
         let id = read.conversation().id;
-        let (viewer, message) = (read.viewer(), *message);
+        let viewer = read.viewer();
+        let message = *message;
         let page = self
             .context
             .groups
@@ -191,10 +192,10 @@ impl ChatService {
 
     /// Answers a forward query with only the listed messages.
     async fn selected(&self, query: MessagesFrom, only: &[Seq]) -> ApiResult<PageAndHead> {
-        let (group, (id, viewer, limit)) = (
-            self.context.groups.of(&query.id),
-            (query.id, query.viewer, query.limit),
-        );
+        let group = self.context.groups.of(&query.id);
+        let id = query.id;
+        let viewer = query.viewer;
+        let limit = query.limit;
         let from = match query.start {
             Start::Seq(seq) => seq,
             Start::End | Start::Time(_) => Seq(1),

@@ -104,10 +104,8 @@ impl Sequencer {
         // Set a known outcome immediately: a caller that submits many messages polls the results later.
         let (message, stored) = match &submission {
             Ok(Submission::InFlight(_, encrypted, ..)) => {
-                let (id, fingerprint) = (
-                    encrypted.id,
-                    encrypted.fingerprint().filter(|_| self.has_fingerprints),
-                );
+                let id = encrypted.id;
+                let fingerprint = encrypted.fingerprint().filter(|_| self.has_fingerprints);
                 (Some(data::Predecessor { id, fingerprint }), None)
             }
             Ok(Submission::AlreadyStored(_)) => (None, Some(true)),

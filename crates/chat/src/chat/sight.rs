@@ -39,7 +39,8 @@ impl ChatService {
     /// Returns the sequence number for a reader's position. Before version 7 there is no note, and older nodes
     /// would not understand the mark.
     pub(crate) fn position_seq(&self, viewer: Viewer, shown: Seq) -> ApiResult<Seq> {
-        let (control, marks) = (self.context.groups.control(), &self.marks_positions);
+        let control = self.context.groups.control();
+        let marks = &self.marks_positions;
         if viewer.is_visitor
             && !marks.load(Ordering::Relaxed)
             && control.with_view(|view| Capability::Desk.is_enabled(view))??

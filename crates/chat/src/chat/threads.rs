@@ -58,7 +58,8 @@ impl ChatService {
         page: MessagesFrom,
         view: PageView,
     ) -> ApiResult<Listed> {
-        let (group, backward) = (self.context.groups.of(&page.id), page.backward);
+        let group = self.context.groups.of(&page.id);
+        let backward = page.backward;
         let root = match view {
             PageView::Roots => None,
             PageView::RepliesTo(root) => Some(root),

@@ -296,7 +296,8 @@ fn decrypt_parts(
     withheld: &[SectionKind],
 ) -> Result<(Vec<PartView>, bool), Fault> {
     let mut parts: Vec<Option<PartView>> = Vec::with_capacity(row.sections.len());
-    let (mut some_erased, mut some_withheld) = (false, false);
+    let mut some_erased = false;
+    let mut some_withheld = false;
     for (number, section) in (0u8..).zip(&row.sections) {
         if withheld.contains(&SectionKind::of(row, section)) {
             some_withheld = true;

@@ -32,7 +32,8 @@ fn last_end(rules: &Rules, status: &Status, purposes: &[String]) -> Option<LastE
             .map(|it| (stored_time(it.time), 0)),
         ms => Some((TimeMs(ms), entry.ended_log_size)),
     });
-    let ((time, log_size), mut has_restarted) = (ends.max()?, false);
+    let (time, log_size) = ends.max()?;
+    let mut has_restarted = false;
     for name in purposes {
         let entry = permit::entry(Some(status), name);
         let state = entry.map_or(PurposeState::Unspecified, permit::state);

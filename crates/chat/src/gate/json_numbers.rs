@@ -10,7 +10,8 @@ type Chars = Zeroizing<Vec<(char, usize)>>;
 
 /// Returns how many numbers it masked.
 pub(super) fn mask(json: &mut [u8]) -> u32 {
-    let (mut chars, mut at) = (Chars::new(Vec::with_capacity(json.len())), 0);
+    let mut chars = Chars::new(Vec::with_capacity(json.len()));
+    let mut at = 0;
     for chunk in json.utf8_chunks() {
         chars.extend(chunk.valid().char_indices().map(|(offset, c)| (c, at + offset)));
         at += chunk.valid().len();
@@ -33,10 +34,8 @@ fn pieces(chars: &[(char, usize)]) -> impl Iterator<Item = &[(char, usize)]> {
 
 /// An escaped letter or digit cannot be overwritten by one byte, so it becomes a zero like any control character.
 fn unescaped(string: &[(char, usize)]) -> Chars {
-    let (mut chars, mut rest) = (
-        Chars::new(Vec::with_capacity(string.len())),
-        string.iter().copied(),
-    );
+    let mut chars = Chars::new(Vec::with_capacity(string.len()));
+    let mut rest = string.iter().copied();
     while let Some((c, at)) = rest.next() {
         let plain = match (c == '\\').then(|| rest.next()).flatten() {
             None => Some(c),

@@ -45,7 +45,8 @@ fn is_digits(word: &str) -> bool {
 
 impl<'a> Words<'a> {
     fn of(text: &'a str) -> Self {
-        let (mut spans, mut at) = (Vec::new(), 0);
+        let mut spans = Vec::new();
+        let mut at = 0;
         for run in text
             .as_bytes()
             .chunk_by(|a, b| a.is_ascii_alphanumeric() == b.is_ascii_alphanumeric())
@@ -80,7 +81,8 @@ impl<'a> Words<'a> {
 
     /// Returns the positions of all numbers in the text. Overlapping ones count as one.
     fn numbers(&self) -> Vec<Range<usize>> {
-        let (mut numbers, mut at) = (Vec::<Range<usize>>::new(), 0);
+        let mut numbers = Vec::<Range<usize>>::new();
+        let mut at = 0;
         while at < self.spans.len() {
             let iban = self.iban_from(at);
             if let Some(last) = iban.or_else(|| self.card_from(at)) {
@@ -252,7 +254,8 @@ mod tests {
                 let others = ["12 28", "12/28 123", "4000 0000", "DE00"].map(str::to_owned);
                 numbers.chain(others).map(move |it| (separator, it))
             }) {
-                let (before, after) = (format!("{other}{separator}"), format!("{separator}{other}"));
+                let before = format!("{other}{separator}");
+                let after = format!("{separator}{other}");
                 for (before, after) in [(&*before, ""), ("", &*after), (&*before, &*after)] {
                     let (text, count) = masked(&format!("{before}{card}{after}"));
                     let has_digit = text[before.len()..][..hidden].contains(|c: char| c.is_ascii_digit());

@@ -231,7 +231,8 @@ impl PolicyGate {
             HeadOf(cached.id),
             message.map(|message| MessageSeq(cached.id, message.id)),
             message.and_then(|NewMessage { purpose, options, .. }| {
-                let (parent, is_private) = (options.parent?, options.is_private);
+                let parent = options.parent?;
+                let is_private = options.is_private;
                 Some(ParentRefusal {
                     id: cached.id,
                     parent,

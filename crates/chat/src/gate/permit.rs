@@ -318,7 +318,8 @@ mod tests {
 
     #[test]
     fn the_first_matching_refusal_wins() {
-        let (mut rules, mut status) = (rules(), Status::default());
+        let mut rules = rules();
+        let mut status = Status::default();
         assert_eq!(
             rules.permit(None, "other", Owner),
             Err(Refusal::PurposeUndeclared)
@@ -340,7 +341,8 @@ mod tests {
     #[test]
     fn a_new_consent_does_not_serve_older_data() {
         let under = |byte| {
-            let (kind, kid) = (KeyKind::Subject, Kid([byte; 16]));
+            let kind = KeyKind::Subject;
+            let kid = Kid([byte; 16]);
             KeyRefs::new([KeyRef {
                 kind,
                 kid,

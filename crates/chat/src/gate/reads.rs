@@ -193,7 +193,8 @@ impl PolicyGate {
     }
 
     fn is_about_restricted_person(&self, conversation: &CachedConversation) -> ApiResult<bool> {
-        let (rules, served) = (self.rules(conversation.tenant())?, conversation.served());
+        let rules = self.rules(conversation.tenant())?;
+        let served = conversation.served();
         let status = served.map_or(Ok(None), |kid| self.status(&rules, kid))?;
         Ok(is_restricted(status.as_ref().map(|cached| &cached.status)))
     }

@@ -96,7 +96,8 @@ impl PolicyGate {
         if self.current_key(tenant, given)?.is_some() || keys.known_subject(tenant, given)?.is_none() {
             self.respell(tenant, &*self.rules(tenant.key().kid())?, "subject", given)?;
         }
-        let (target, mut all) = (keys.known_subject(tenant, given)?, keys.subjects(tenant, given)?);
+        let target = keys.known_subject(tenant, given)?;
+        let mut all = keys.subjects(tenant, given)?;
         all.sort_by_key(|kid| Some(*kid) != target);
         Ok(all)
     }

@@ -24,7 +24,8 @@ fn of_key(kid: &Kid) -> String {
 impl PolicyGate {
     /// Returns the names that must be revoked with a token's subject, in all tenants.
     pub async fn names_to_revoke(&self, subject: &str) -> ApiResult<BTreeSet<String>> {
-        let (mut names, mut token) = (BTreeSet::new(), String::new());
+        let mut names = BTreeSet::new();
+        let mut token = String::new();
         while self.context.records().supports(Capability::TenantNames).await? {
             let (tenants, next) = self.context.named_tenants(&token).await?;
             for id in tenants.iter().filter_map(|(_, name)| TenantId::new(name).ok()) {

@@ -75,10 +75,8 @@ impl PolicyGate {
         bounded(field, reference, 1, limits::REFERENCE_BYTES_MAX)?;
         let kid = self.context.start_call(tenant_id).await?;
         let tenant = self.context.known_tenant(tenant_id).await?;
-        let (named, mut reference) = (
-            self.resolve(&tenant, reference, Reach::Named)?,
-            reference.to_owned(),
-        );
+        let named = self.resolve(&tenant, reference, Reach::Named)?;
+        let mut reference = reference.to_owned();
         self.respell(&tenant, &*self.rules(kid)?, field, &mut reference)?;
         Ok(Subject {
             tenant_id: tenant_id.clone(),

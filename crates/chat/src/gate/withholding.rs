@@ -52,7 +52,8 @@ impl PolicyGate {
         read: &PermittedRead,
         mut view: EncryptedView,
     ) -> ApiResult<Permitted<EncryptedView>> {
-        let (cached, read) = (read.conversation(), read.read_for());
+        let cached = read.conversation();
+        let read = read.read_for();
         let rules = self.rules(cached.tenant())?;
         if !rules.is_active {
             return Ok(Permitted(view));
@@ -232,10 +233,8 @@ impl PolicyGate {
                     continue;
                 }
                 checked.push(kind);
-                let (set, author) = (
-                    page.rows.key_sets.get(&section.key_set),
-                    page.rows.participants.get(&row.participant),
-                );
+                let set = page.rows.key_sets.get(&section.key_set);
+                let author = page.rows.participants.get(&row.participant);
                 let Some((set, author)) = set.zip(author) else {
                     continue;
                 };

@@ -372,7 +372,8 @@ impl Ledger {
         if self.pending() == 0 {
             return true;
         }
-        let (mut finished, started) = (self.finished.subscribe(), self.state().round);
+        let mut finished = self.finished.subscribe();
+        let started = self.state().round;
         self.wake.notify_one();
         let later = tokio::time::timeout(FLUSH_TIMEOUT, finished.wait_for(|(round, _)| *round > started));
         matches!(later.await, Ok(Ok(result)) if result.1)

@@ -52,7 +52,8 @@ fn reads_survive_a_failed_flush_and_one_that_they_overlap() {
 
 #[test]
 fn nothing_counts_as_stored_from_the_oldest_entry_without_a_record() {
-    let (ledger, now) = (Ledger::new(BootId::default(), 2), TimeMs(100));
+    let ledger = Ledger::new(BootId::default(), 2);
+    let now = TimeMs(100);
     ledger.note(key(1, 0), TimeMs(5), &[]);
     let taken = ledger.take();
     ledger.note(key(2, 0), TimeMs(9), &[]);

@@ -84,7 +84,8 @@ impl AccessLedger {
     ) {
         let now = self.now();
         for owner in owners {
-            let (visit, hour) = (Arc::clone(visit), now.0 / HOUR_MS);
+            let visit = Arc::clone(visit);
+            let hour = now.0 / HOUR_MS;
             self.buffer.note(Key { visit, owner, hour }, now, stored_for);
         }
     }
@@ -92,12 +93,14 @@ impl AccessLedger {
     /// Like [`note_reads`](Self::note_reads), but returns only once the ledger has the reads. Each visit is
     /// for data that is stored for its own purpose, or for all if it has none.
     pub async fn store_reads(&self, reads: &[(Arc<Visit>, Vec<Kid>)]) -> ApiResult<()> {
-        let (now, ledger) = (self.now(), &self.buffer);
+        let now = self.now();
+        let ledger = &self.buffer;
         let mut keys = Vec::new();
         for (visit, owners) in reads {
             let stored_for = Vec::from_iter(Some(visit.purpose.clone()).filter(|name| !name.is_empty()));
             for owner in owners.iter().copied() {
-                let (visit, hour) = (Arc::clone(visit), now.0 / HOUR_MS);
+                let visit = Arc::clone(visit);
+                let hour = now.0 / HOUR_MS;
                 let key = Key { visit, owner, hour };
                 ledger.note(key.clone(), now, &stored_for);
                 keys.push(key);
@@ -152,7 +155,8 @@ impl AccessLedger {
         let Some(visit) = visit else { return Ok(()) };
         let now = self.now();
         for owner in self.owners(cached, served_keys(page))? {
-            let (visit, hour) = (Arc::clone(visit), now.0 / HOUR_MS);
+            let visit = Arc::clone(visit);
+            let hour = now.0 / HOUR_MS;
             self.buffer
                 .note_delivery(Key { visit, owner, hour }, now, &cached.purposes);
         }

@@ -126,7 +126,8 @@ impl AccessLedger {
         purpose: &str,
     ) -> ApiResult<Option<Visit>> {
         let tenant = self.context.known_tenant(tenant_id).await?;
-        let (kid, groups) = (tenant.key().kid(), &self.context.groups);
+        let kid = tenant.key().kid();
+        let groups = &self.context.groups;
         if !groups
             .control()
             .with_view(|view| Capability::LedgerChanges.is_enabled(view))??
@@ -183,7 +184,8 @@ mod tests {
 
     #[test]
     fn the_count_of_an_erasure_names_its_requester_unless_they_are_erased() {
-        let (staff, erased) = (Kid([2; 16]), Kid([3; 16]));
+        let staff = Kid([2; 16]);
+        let erased = Kid([3; 16]);
         for (role, person, expected) in [
             (Role::Dpo, staff, Some(staff)),
             (Role::Platform, erased, None),

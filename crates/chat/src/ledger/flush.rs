@@ -33,7 +33,8 @@ const SLICE: usize = 32;
 
 /// Returns the task that flushes until the node stops. Between flushes it does not keep the services alive.
 pub(crate) fn run(ledger: &Arc<AccessLedger>) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
-    let (weak, buffer) = (Arc::downgrade(ledger), Arc::clone(&ledger.buffer));
+    let weak = Arc::downgrade(ledger);
+    let buffer = Arc::clone(&ledger.buffer);
     let stopping = ledger.context.stopping.clone();
     async move {
         loop {
@@ -75,7 +76,8 @@ impl AccessLedger {
     /// stopping.
     pub async fn flush_ledger(&self) -> ApiResult<()> {
         loop {
-            let (pending, has_more) = (self.buffer.pending(), self.buffer.close_some());
+            let pending = self.buffer.pending();
+            let has_more = self.buffer.close_some();
             self.flush_over(Duration::ZERO).await?;
             // Entries of fenced owners may leave no space for counts.
             if !has_more || (pending > 0 && self.buffer.pending() >= pending) {
@@ -92,9 +94,13 @@ impl AccessLedger {
     async fn flush_over(&self, spread: Duration) -> ApiResult<()> {
         let ledger = &self.buffer;
         let _turn = ledger.turn.lock().await;
-        let (taken, started) = (ledger.take(), Instant::now());
-        let (mut is_done, mut failure, mut days) = (vec![false; taken.len()], None, DayKeys::new());
-        let (mut writing, mut written) = (FuturesUnordered::new(), Vec::new());
+        let taken = ledger.take();
+        let started = Instant::now();
+        let mut is_done = vec![false; taken.len()];
+        let mut failure = None;
+        let mut days = DayKeys::new();
+        let mut writing = FuturesUnordered::new();
+        let mut written = Vec::new();
         for (number, slice) in taken.chunks(SLICE).enumerate() {
             let mut batches: BTreeMap<GroupId, (Vec<usize>, Vec<RecordWrite>)> = BTreeMap::new();
             for (at, (key, tally)) in (number * SLICE..).zip(slice) {
@@ -150,7 +156,8 @@ impl AccessLedger {
     }
 
     async fn plan(&self, key: &Key, tally: &Tally, days: &mut DayKeys) -> ApiResult<Plan> {
-        let (tenant_id, kid) = (&key.visit.tenant_id, key.visit.reader.tenant);
+        let tenant_id = &key.visit.tenant_id;
+        let kid = key.visit.reader.tenant;
         let owner = self.context.groups.key_state(&key.owner)?;
         let owner = owner.filter(|row| row.parent == Some(kid) || key.owner == kid);
         match owner.map(|row| row.state) {

@@ -29,7 +29,8 @@ impl AccessLedger {
         entries.sort_by_key(|entry| entry.first_ms);
         let tenant = self.context.known_tenant(&subject.tenant_id).await?;
         let named = self.gate.keys(subject, Reach::Named)?.in_use;
-        let (mut names, mut page) = (BTreeMap::new(), Vec::new());
+        let mut names = BTreeMap::new();
+        let mut page = Vec::new();
         for entry in entries {
             let person = Kid::try_from(&entry.reader[..]).ok();
             let mut reader = accessor(&tenant, &entry.role, person);
@@ -65,7 +66,8 @@ impl AccessLedger {
         size: usize,
     ) -> ApiResult<(Vec<LedgerEntry>, Option<RecordName>)> {
         let prefix = RecordName::new(Collection::Access, owner, []);
-        let (mut sums, mut previous) = (Vec::<LedgerEntry>::new(), None::<RecordName>);
+        let mut sums = Vec::<LedgerEntry>::new();
+        let mut previous = None::<RecordName>;
         loop {
             let (page, last) = self
                 .context

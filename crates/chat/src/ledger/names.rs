@@ -31,7 +31,8 @@ impl AccessLedger {
     }
 
     async fn register_reader(&self, tenant: &Tenant, mut subject: String) -> ApiResult<Kid> {
-        let (keys, tenant_kid) = (&self.context.keys, tenant.key().kid());
+        let keys = &self.context.keys;
+        let tenant_kid = tenant.key().kid();
         self.gate
             .respell(tenant, &*self.gate.rules(tenant_kid)?, "token", &mut subject)?;
         let kid = self.gate.current_or_new_key(tenant, &subject).await?;
@@ -58,10 +59,8 @@ impl AccessLedger {
         if subject.reference.is_empty() {
             return Ok(None);
         }
-        let (name, subject) = (
-            subject.record(Collection::Reference, purpose)?,
-            subject.reference.clone(),
-        );
+        let name = subject.record(Collection::Reference, purpose)?;
+        let subject = subject.reference.clone();
         self.context
             .records()
             .put(name, keys, Expected::Any, &Reference { subject })
@@ -70,7 +69,8 @@ impl AccessLedger {
 
     /// Returns a key's reference , without a barrier. Empty if none is stored, or the person is erased.
     pub async fn reference_of(&self, kid: Kid) -> ApiResult<String> {
-        let (prefix, mut after) = (RecordName::new(Collection::Reference, kid, []), None);
+        let prefix = RecordName::new(Collection::Reference, kid, []);
+        let mut after = None;
         loop {
             let page =
                 self.context

@@ -92,10 +92,8 @@ impl AccessLedger {
                 activity.people += 1;
             }
         }
-        let (records, mut batches) = (
-            self.context.records(),
-            BTreeMap::<GroupId, Vec<RecordWrite>>::new(),
-        );
+        let records = self.context.records();
+        let mut batches = BTreeMap::<GroupId, Vec<RecordWrite>>::new();
         let node = self.context.groups.control().node_id().0;
         for (reader, hours) in readers {
             let id = [&node.to_be_bytes(), reader.role.name().as_bytes()].concat();
@@ -156,7 +154,8 @@ impl AccessLedger {
 
     /// Returns the recent unusual hours of a tenant's readers, newest first, each with the reader's key and role.
     pub async fn unusual_hours(&self, tenant: Kid) -> ApiResult<Vec<(Option<Kid>, String, UnusualReader)>> {
-        let (now, mut found) = (stored_time(self.context.now()), Vec::new());
+        let now = stored_time(self.context.now());
+        let mut found = Vec::new();
         self.for_each_profile(tenant, |person, profile| {
             let recent = profile
                 .unusual

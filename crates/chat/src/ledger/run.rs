@@ -137,7 +137,8 @@ impl AccessLedger {
 
     /// Marks the run unless it is. With `advances`, it also renews a mark that is due.
     async fn mark(&self, advances: bool) -> ApiResult<()> {
-        let (marker, mut state) = (&self.marker, self.marker.state.lock().await);
+        let marker = &self.marker;
+        let mut state = self.marker.state.lock().await;
         match *state {
             State::Closed => return Err(ApiError::stopping()),
             State::Proposed(at) if self.is_marked() && !(advances && at.elapsed() >= INTERVAL) => {
@@ -158,7 +159,8 @@ impl AccessLedger {
 
     /// Ends the runs of this node's earlier processes and, on the leader, those of removed nodes. Advances this run.
     pub(super) async fn update_runs(&self) -> ApiResult<()> {
-        let (groups, own) = (&self.context.groups, self.run_of(self.buffer.boot));
+        let groups = &self.context.groups;
+        let own = self.run_of(self.buffer.boot);
         let is_only_run = &self.buffer.is_only_run;
         let is_awaited = !*is_only_run.borrow() && is_only_run.receiver_count() > 0;
         if is_awaited {

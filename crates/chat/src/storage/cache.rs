@@ -224,7 +224,8 @@ impl ConversationCache {
     }
 
     async fn load(&self, id: &ConversationId) -> ApiResult<Option<Arc<CachedConversation>>> {
-        let (group, recovery) = (self.context.groups.of(id), self.context.groups.recovery_of(id));
+        let group = self.context.groups.of(id);
+        let recovery = self.context.groups.recovery_of(id);
         if let Some(cached) = self.insert((*id, recovery), group.ask(query(*id)).await?) {
             return Ok(Some(cached));
         }
@@ -269,7 +270,8 @@ fn from_rows(
     recovery: u32,
     (row, participants, key_sets): <Load as Query>::Answer,
 ) -> Option<CachedConversation> {
-    let (row, mut numbers) = (row?, Numbers::default());
+    let row = row?;
+    let mut numbers = Numbers::default();
     numbers
         .participants
         .extend(participants.iter().map(|it| it.kid).zip(0..));

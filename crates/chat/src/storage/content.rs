@@ -49,7 +49,8 @@ pub enum PartContent {
 /// Returns a text as long as a JSON document, in which all but the unescaped characters of its strings are zero bytes.
 pub fn json_strings(json: &[u8]) -> Zeroizing<String> {
     let mut strings = Zeroizing::new(String::with_capacity(json.len()));
-    let (mut is_inside, mut escaped) = (false, 0);
+    let mut is_inside = false;
+    let mut escaped = 0;
     for chunk in json.utf8_chunks() {
         for c in chunk.valid().chars() {
             match c {

@@ -141,7 +141,8 @@ impl Journal<'_> {
     /// Turns the [`Entry::Details`] of a lost conversation into [`Entry::FormerDetails`]. The conversation may be created
     /// again, with the same key and its first version.
     pub async fn retire_details(self, details: Opened<Losses>) -> ApiResult<()> {
-        let (records, former) = (self.records, self.losses(Entry::FormerDetails)?);
+        let records = self.records;
+        let former = self.losses(Entry::FormerDetails)?;
         let expected = unchanged(former.as_ref());
         let lost = Vec::from_iter(details.value.last);
         let losses = with_losses(former.map(|it| it.value).unwrap_or_default(), &lost);
@@ -161,7 +162,8 @@ impl Journal<'_> {
         let stored = self.losses(entry)?;
         let expected = unchanged(stored.as_ref());
         let losses = with_losses(stored.map(|it| it.value).unwrap_or_default(), lost);
-        let (records, tenant) = (self.records, self.tenant);
+        let records = self.records;
+        let tenant = self.tenant;
         let writes = vec![records.put(entry.name(self.owner), &[tenant], expected, &losses)?];
         match is_binding {
             true => Box::pin(records.write_binding(tenant, writes)).await,
@@ -196,7 +198,8 @@ mod tests {
 
     #[test]
     fn the_ids_of_entries_never_change() {
-        let (message, body) = (MessageId([7; 16]), "07".repeat(16));
+        let message = MessageId([7; 16]);
+        let body = "07".repeat(16);
         for (entry, id) in [
             (Entry::Removal(Kid([7; 16])), format!("01{body}")),
             (

@@ -42,7 +42,8 @@ impl<'a> Loss<'a> {
     /// Fails with `refusal` if a hold covers the conversation. A hold is placed in the control group and then raises
     /// the version, so either this check or the data group sees it.
     pub async fn unless_held(self, tenant: Kid, refusal: &'static str) -> ApiResult<Self> {
-        let (groups, id) = (self.groups, &self.id);
+        let groups = self.groups;
+        let id = &self.id;
         if self.version.0 > Some(0) {
             Box::pin(groups.control().read_barrier(BARRIER_TIMEOUT)).await?;
         }

@@ -81,7 +81,9 @@ type Needs = BTreeMap<ConversationId, BTreeSet<Kid>>;
 
 /// Returns the conversations that the erasure of these keys would damage. `None` if there are many, as for a day.
 async fn conversations_needing(groups: &Groups, kids: &[Kid]) -> ApiResult<Option<Needs>> {
-    let (mut ids, mut seen, mut next) = (BTreeSet::new(), BTreeSet::new(), kids.to_vec());
+    let mut ids = BTreeSet::new();
+    let mut seen = BTreeSet::new();
+    let mut next = kids.to_vec();
     while let Some(kid) = next.pop() {
         let Some(key) = groups.key_state(&kid)?.filter(|_| seen.insert(kid)) else {
             continue;
@@ -131,7 +133,8 @@ pub async fn settle(groups: &Groups, tenant: Kid, target: Kid) -> ApiResult<BTre
         None => version::raise(groups, &batch).await,
     };
     let people = Reach::Owned.of(groups, &[target])?.all();
-    let (mut erasures, mut batch) = (BTreeSet::new(), Vec::new());
+    let mut erasures = BTreeSet::new();
+    let mut batch = Vec::new();
     if people.is_empty() {
         batch.push(ConversationId(target.0));
         add_erasures(groups, &batch[0], &mut erasures).await?;
@@ -177,7 +180,8 @@ struct Pins<'a> {
 impl Pins<'_> {
     /// Pins the hold's people, and its conversations or `only` those among some.
     async fn cover(&mut self, target: Kid, only: Option<&Needs>) -> ApiResult<()> {
-        let (groups, id) = (self.groups, self.id);
+        let groups = self.groups;
+        let id = self.id;
         let people = Reach::Owned.of(groups, &[target])?.all();
         if people.is_empty() && only.is_none_or(|only| only.contains_key(&ConversationId(target.0))) {
             self.add(&ConversationId(target.0)).await?;

@@ -37,7 +37,8 @@ impl Reach {
     /// Returns the keys that these reach in this node's state, without any that is erased or is not a person's.
     pub fn of(self, groups: &Groups, named: &[Kid]) -> Result<PersonKeys, Fault> {
         groups.control().with_view(|view| {
-            let (mut keys, mut next) = (PersonKeys::default(), VecDeque::from(named.to_vec()));
+            let mut keys = PersonKeys::default();
+            let mut next = VecDeque::from(named.to_vec());
             while let Some(kid) = next.pop_front() {
                 let is_person = control::key_state(view, &kid)?.is_some_and(|key| {
                     key.kind == KeyKind::Subject.tag() && !matches!(key.state, KeyState::Erased { .. })

@@ -56,7 +56,9 @@ impl<'a> Conversations<'a> {
         while self.batch.is_empty()
             && let Some(shards) = self.shards
         {
-            let (kid, after, rows) = (self.kid, self.after, CONVERSATIONS);
+            let kid = self.kid;
+            let after = self.after;
+            let rows = CONVERSATIONS;
             if after.is_some() {
                 tokio::task::yield_now().await;
             }
@@ -205,7 +207,8 @@ async fn select(
 
 /// Counts the selected messages of a conversation.
 pub async fn count(groups: &Groups, id: &ConversationId, filter: Filter<'_>) -> ApiResult<u64> {
-    let (mut after, mut count) = (Seq(0), 0);
+    let mut after = Seq(0);
+    let mut count = 0;
     while let Some((selected, last)) = select(groups, id, after, filter).await? {
         (after, count) = (last, count + selected.len() as u64);
         tokio::task::yield_now().await;
@@ -215,7 +218,8 @@ pub async fn count(groups: &Groups, id: &ConversationId, filter: Filter<'_>) -> 
 
 /// Redacts the selected messages of a conversation, and returns their number. Fails once a legal hold covers it.
 pub async fn redact(groups: &Groups, tenant: Kid, id: &ConversationId, filter: Filter<'_>) -> ApiResult<u64> {
-    let (mut after, mut count) = (Seq(0), 0);
+    let mut after = Seq(0);
+    let mut count = 0;
     while let Some((selected, last)) = select(groups, id, after, filter).await? {
         (after, count) = (last, count + selected.len() as u64);
         match selected.is_empty() {

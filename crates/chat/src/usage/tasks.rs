@@ -37,7 +37,8 @@ impl Requests {
     /// Requests a measurement, and returns whether it finished in time.
     pub(super) async fn measured(&self) -> bool {
         self.made.send_modify(|made| *made += 1);
-        let (number, mut answered) = (*self.made.borrow(), self.answered.subscribe());
+        let number = *self.made.borrow();
+        let mut answered = self.answered.subscribe();
         timeout(WAIT_MAX, answered.wait_for(|it| *it >= number))
             .await
             .is_ok()
@@ -57,16 +58,20 @@ enum Scope {
 pub(crate) fn measure(
     service: &Arc<UsageService>,
 ) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
-    let (weak, requests) = (Arc::downgrade(service), Arc::clone(&service.requests));
+    let weak = Arc::downgrade(service);
+    let requests = Arc::clone(&service.requests);
     let stopping = service.context.stopping.clone();
     let task = async move {
-        let (mut made, mut pause, mut last) = (requests.made.subscribe(), PAUSE.0, Instant::now());
+        let mut made = requests.made.subscribe();
+        let mut pause = PAUSE.0;
+        let mut last = Instant::now();
         loop {
             wait_changed(&mut made, pause).await;
             let Some(service) = weak.upgrade() else {
                 return Ok(());
             };
-            let (number, started) = (*made.borrow(), Instant::now());
+            let number = *made.borrow();
+            let started = Instant::now();
             let leads = service.context.groups.control().leadership().is_leader;
             let is_due = number > *requests.answered.borrow() || (leads && last.elapsed() >= PAUSE.1);
             let scope = match (is_due, leads) {
@@ -143,7 +148,8 @@ impl UsageService {
         {
             return Ok(());
         }
-        let (started, found) = (groups.clock().date_or_own(), usage::measure(groups).await?);
+        let started = groups.clock().date_or_own();
+        let found = usage::measure(groups).await?;
         for batch in before.chunks(WRITES) {
             let mut writes = Vec::new();
             for (tenant, old) in batch {
@@ -175,7 +181,8 @@ impl UsageService {
             Scope::All => Collection::TenantName,
             Scope::AtQuota => Collection::Usage,
         };
-        let (mut found, mut after) = (Vec::new(), None);
+        let mut found = Vec::new();
+        let mut after = None;
         loop {
             let scan =
                 |view: &dyn StateView| record::scan_all(view, collection, after.as_ref(), limits::PAGE_MAX);

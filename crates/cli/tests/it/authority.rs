@@ -83,7 +83,8 @@ impl Setup {
 
     /// Makes a stage fail when it writes the file `name`, which is then put back.
     fn interrupt(&self, stage: &str, name: &str) {
-        let (path, content) = (self.path(name), self.read(name));
+        let path = self.path(name);
+        let content = self.read(name);
         fs::remove_file(&path).unwrap();
         fs::create_dir(&path).unwrap();
         self.fails(&format!("authority {stage} c"), name);
@@ -181,7 +182,8 @@ fn the_stages_are_repeatable_and_only_run_in_order() {
     let setup = Setup::new();
     // The second replacement starts from what the first one left.
     for _ in 0..2 {
-        let (old, inventory) = (setup.trusted(), setup.read("setup.toml"));
+        let old = setup.trusted();
+        let inventory = setup.read("setup.toml");
         setup.is_refused(
             "authority reissue c",
             "no replacement of the authority is in progress",
@@ -221,7 +223,8 @@ fn the_stages_are_repeatable_and_only_run_in_order() {
 fn an_interrupted_stage_must_be_repeated_and_keeps_the_new_key() {
     let setup = Setup::new();
     setup.interrupt("trust", "node-2/ca.pem");
-    let (key, new) = (setup.read("replacement/ca.key"), setup.read("replacement/ca.pem"));
+    let key = setup.read("replacement/ca.key");
+    let new = setup.read("replacement/ca.pem");
     setup.is_refused("authority reissue c", "was interrupted");
     setup.stage("trust");
     setup.stage("reissue");
@@ -263,7 +266,8 @@ fn bad_input_changes_nothing() {
     setup.is_refused("forget c", "required");
     setup.is_refused("forget c 1 --client operator", "cannot be used with");
 
-    let (key, mut params) = (KeyPair::generate().unwrap(), CertificateParams::default());
+    let key = KeyPair::generate().unwrap();
+    let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     fs::write(setup.path("ca.pem"), params.self_signed(&key).unwrap().pem()).unwrap();
     fs::write(setup.path("ca.key"), key.serialize_pem()).unwrap();

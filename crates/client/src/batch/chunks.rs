@@ -76,7 +76,8 @@ impl Client {
         let response = self
             .call_with_earlier_outcome(state, hint_key, Repeat::Safe, request, rpc)
             .await?;
-        let (results, earlier) = (response.0.results, response.1);
+        let results = response.0.results;
+        let earlier = response.1;
         // A node that stored nothing sends no leader hint, even if it is not the leader.
         let is_error = |first: &AppendResult| !matches!(first.result, Some(append_result::Result::Ack(_)));
         if let Some(hint_key) = hint_key.filter(|_| results.first().is_none_or(is_error)) {
@@ -112,7 +113,8 @@ impl<'a> Batch<'a> {
 
     /// Returns the next messages that fit in one call, or `None` when every message has a result.
     fn next_chunk(&mut self) -> Option<Vec<usize>> {
-        let (mut chunk, mut bytes) = (Vec::new(), FRAMING_BYTES + limits::TENANT_BYTES_MAX);
+        let mut chunk = Vec::new();
+        let mut bytes = FRAMING_BYTES + limits::TENANT_BYTES_MAX;
         while let Some(&index) = self.waiting.front() {
             let message = &self.messages[index];
             if self.refused.contains(message.conversation_id.as_str()) {
@@ -143,7 +145,8 @@ impl<'a> Batch<'a> {
     /// Records the results of a chunk. If some messages must be resent, returns the error that determines the
     /// backoff.
     fn record_results(&mut self, chunk: &[usize], results: Vec<AppendResult>) -> Option<ClientError> {
-        let (mut to_resend, mut resend_conversations) = (VecDeque::new(), HashSet::new());
+        let mut to_resend = VecDeque::new();
+        let mut resend_conversations = HashSet::new();
         let mut cause = None;
         for (&index, result) in chunk.iter().zip(results) {
             let conversation = self.messages[index].conversation_id.as_str();

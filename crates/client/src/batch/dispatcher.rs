@@ -18,7 +18,8 @@ use crate::{Client, ClientError};
 pub(super) async fn dispatch(client: Client, mut arrivals: mpsc::Receiver<Entry>) {
     let mut queue = Queue::new(client.timeouts().call);
     let mut calls = FuturesUnordered::new();
-    let (mut sent, mut turn) = (InFlight::default(), 0_usize);
+    let mut sent = InFlight::default();
+    let mut turn = 0_usize;
     loop {
         let due = queue.due(sent);
         tokio::select! {

@@ -46,7 +46,9 @@ struct Connection {
 
 impl Driver {
     pub(super) fn new(client: Client, incoming: mpsc::Receiver<Entry>, window: usize) -> Self {
-        let (queue, attempts, avoid) = (Queue::default(), None, None);
+        let queue = Queue::default();
+        let attempts = None;
+        let avoid = None;
         Self {
             client,
             incoming,
@@ -123,7 +125,8 @@ impl Driver {
         let requests = self.client.request(ReceiverStream::new(requests));
         match tokio::time::timeout(limit, stub.stream_append(requests)).await {
             Ok(Ok(response)) => {
-                let (outgoing, responses) = (Some(outgoing), response.into_inner());
+                let outgoing = Some(outgoing);
+                let responses = response.into_inner();
                 Ok(Some(Connection {
                     pooled,
                     outgoing,

@@ -275,7 +275,8 @@ impl Feed {
         let Some(entry) = self.entries.get_mut(&id) else {
             return;
         };
-        let (channels, node) = (self.client.channels(), self.events_node);
+        let channels = self.client.channels();
+        let node = self.events_node;
         let leader = match address {
             "" => Some(node),
             address => channels.position(address),

@@ -146,7 +146,8 @@ impl Stream for Requests {
         {
             return Poll::Ready(None);
         }
-        let (mut subscribe, mut unsubscribe) = (Vec::new(), Vec::new());
+        let mut subscribe = Vec::new();
+        let mut unsubscribe = Vec::new();
         for change in changes {
             match change {
                 Change::Subscribe(subscription) => subscribe.push(subscription),

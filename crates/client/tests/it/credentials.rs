@@ -49,7 +49,8 @@ impl Files {
         let (cert, key) = authority.issue(years);
         self.write("cert", cert);
         self.write("key", key);
-        let (cert, key) = (self.pem("cert"), self.pem("key"));
+        let cert = self.pem("cert");
+        let key = self.pem("key");
         ClientCertificate { cert, key }
     }
 
@@ -104,7 +105,8 @@ async fn a_token_is_sent_with_every_call_and_needs_no_certificate() {
 
 #[tokio::test]
 async fn a_renewed_token_replaces_a_rejected_one() {
-    let (cluster, files) = (Cluster::start(1).await, Files::new());
+    let cluster = Cluster::start(1).await;
+    let files = Files::new();
     files.write("token", "one\n");
     let client = files.client_with_token(&cluster).await;
     cluster.state.tails.lock().unwrap().extend([vec![1], vec![2]]);
@@ -124,7 +126,8 @@ async fn a_renewed_token_replaces_a_rejected_one() {
 
 #[tokio::test]
 async fn a_rejected_token_is_not_retried_unless_renewed() {
-    let (cluster, files) = (Cluster::start(2).await, Files::new());
+    let cluster = Cluster::start(2).await;
+    let files = Files::new();
     files.write("token", "one");
     let client = files.client_with_token(&cluster).await;
     *cluster.state.authorization.lock().unwrap() = bearer("two");
@@ -142,7 +145,8 @@ async fn a_rejected_token_is_not_retried_unless_renewed() {
 /// files immediately.
 #[tokio::test]
 async fn new_connections_use_the_renewed_certificate_and_never_a_broken_one() {
-    let (cluster, files) = (Cluster::start(4).await, Files::new());
+    let cluster = Cluster::start(4).await;
+    let files = Files::new();
     files.certify(&cluster.authority);
     let client = files.client_with_certificate(&cluster).await;
     let call = async |shard: &str| client.append(message(shard, "one")).await.unwrap();
@@ -167,7 +171,8 @@ async fn new_connections_use_the_renewed_certificate_and_never_a_broken_one() {
 /// The node only closes the connection, after the client has completed the handshake.
 #[tokio::test]
 async fn an_out_of_date_certificate_is_reported_with_its_date_until_renewed() {
-    let (cluster, files) = (Cluster::start(1).await, Files::new());
+    let cluster = Cluster::start(1).await;
+    let files = Files::new();
     for (years, reason, problem) in [
         (
             1990..2001,
@@ -195,7 +200,8 @@ async fn an_out_of_date_certificate_is_reported_with_its_date_until_renewed() {
 
 #[tokio::test]
 async fn an_unreachable_cluster_does_not_hide_an_expired_certificate() {
-    let (authority, files) = (Authority::new(), Files::new());
+    let authority = Authority::new();
+    let files = Files::new();
     let mut context = authority.context(&["127.0.0.1:1".to_owned()]);
     context.certificate = Some(files.certificate_of(&authority, 1990..2001));
     context.timeouts.connect = Duration::from_millis(100);
@@ -212,7 +218,8 @@ async fn an_unreachable_cluster_does_not_hide_an_expired_certificate() {
 
 #[tokio::test]
 async fn nodes_are_no_longer_trusted_when_their_authority_was_replaced() {
-    let (cluster, files) = (Cluster::start(2).await, Files::new());
+    let cluster = Cluster::start(2).await;
+    let files = Files::new();
     files.certify(&cluster.authority);
     let client = files.client_with_certificate(&cluster).await;
     files.write("ca", bytes(Authority::new().context(&[]).ca));

@@ -126,7 +126,8 @@ async fn a_subscription_moves_to_the_leader_and_the_next_starts_there() {
     let cluster = scripted(2, vec![vec![], vec![Message(1), Close]]).await;
     let client = cluster.client().await;
     // Connecting took the first turn, so the second node is next.
-    let (leader, follower) = (&*cluster.endpoints[0], &*cluster.endpoints[1]);
+    let leader = &*cluster.endpoints[0];
+    let follower = &*cluster.endpoints[1];
     *cluster.state.leader.lock().unwrap() = Some(leader.to_owned());
     let mut feed = client.feed();
     let id = subscribe(&mut feed);

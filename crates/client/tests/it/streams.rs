@@ -183,7 +183,8 @@ async fn an_oversized_message_blocks_only_its_own_conversation() {
         .iter()
         .map(|result| result.as_ref().err().map(|e| e.reason.as_ref()))
         .collect();
-    let (large, later) = (Some("REQUEST_TOO_LARGE"), Some("EARLIER_REFUSED"));
+    let large = Some("REQUEST_TOO_LARGE");
+    let later = Some("EARLIER_REFUSED");
     assert_eq!(reasons, [None, large, later, None]);
     assert_eq!(cluster.state.stored_texts(), ["one", "four"]);
 }

@@ -240,7 +240,8 @@ async fn all_pages_come_as_one_stream() {
 async fn the_leader_is_tried_first_once_it_is_known() {
     let cluster = Cluster::start(3).await;
     let client = cluster.client().await;
-    let (first, second) = ("0a".repeat(16), format!("0a{}", "ff".repeat(15)));
+    let first = "0a".repeat(16);
+    let second = format!("0a{}", "ff".repeat(15));
     let take_served_by = || std::mem::take(&mut *cluster.state.served_by.lock().unwrap());
     let lead = |node: usize| *cluster.state.leader.lock().unwrap() = Some(cluster.endpoints[node].clone());
     for leader in [1, 2] {

@@ -72,7 +72,8 @@ async fn a_node_is_penalised_only_after_a_full_attempt_timeout() {
         panic!("there are two nodes");
     };
     *cluster.state.leader.lock().unwrap() = Some(leader.clone());
-    let (short, long) = (Duration::from_secs(1), Duration::from_secs(20));
+    let short = Duration::from_secs(1);
+    let long = Duration::from_secs(20);
     for (attempt, call, expected_node) in [(long, short, leader), (short, long, other)] {
         let mut context = cluster.context();
         (context.timeouts.attempt, context.timeouts.call) = (attempt, call);

@@ -54,7 +54,8 @@ pub async fn look_for_exports(shared: Arc<NodeContext>, backups: Arc<Backups>) -
 
 /// Exports the key trees again if it is this node's turn, and the vaults can decrypt none that its destination has.
 async fn replace_outdated(shared: &NodeContext, backups: &Backups) -> Result<(), NodeError> {
-    let (control, own) = (backups.control(), shared.config.node_id);
+    let control = backups.control();
+    let own = shared.config.node_id;
     let turn =
         control.with_view(|view| super::key_export::turn(view, own, control.leadership().leader))??;
     let is_outdated = shared

@@ -114,7 +114,8 @@ impl Backups {
         };
         for set in of_kind(BackupSetKind::Keys).chain(of_kind(BackupSetKind::Data)) {
             for part in &set.parts {
-                let (fetched, group) = (self.fetch(set, part, &rehearsal.scratch, read).await, part.group);
+                let fetched = self.fetch(set, part, &rehearsal.scratch, read).await;
+                let group = part.group;
                 // The closure owns the files, so a failure removes them on its thread.
                 rehearsal =
                     blocking(move || rehearsal.verify(group, &fetched?).map(|()| rehearsal)).await??;
@@ -324,7 +325,8 @@ fn check_rows(
     report: &mut DrillReport,
     check_continue: &dyn Fn() -> ApiResult<()>,
 ) -> ApiResult<()> {
-    let (view, mut pass) = (engine.view(), Pass::new(group));
+    let view = engine.view();
+    let mut pass = Pass::new(group);
     loop {
         check_continue()?;
         let step = pass.step(&view, ROWS).map_err(damaged)?;
@@ -348,7 +350,8 @@ fn open_keys(
     report: &mut DrillReport,
     check_continue: &dyn Fn() -> ApiResult<()>,
 ) -> ApiResult<()> {
-    let (view, control) = (engine.view(), control.view());
+    let view = engine.view();
+    let control = control.view();
     let mut after = None;
     loop {
         check_continue()?;

@@ -29,10 +29,8 @@ impl Backups {
     pub async fn find_part(&self, group: GroupId, name: Option<&str>) -> ApiResult<Option<SavedPart>> {
         let count = name.map_or(INVENTORY_SETS, |_| usize::MAX);
         let listed = self.list_newest(BackupSetKind::Data, count).await?;
-        let (genesis, shards) = (
-            self.control().with_view(control::genesis)??,
-            self.parts.groups.shards(),
-        );
+        let genesis = self.control().with_view(control::genesis)??;
+        let shards = self.parts.groups.shards();
         let genesis = genesis.ok_or_else(|| Fault::broken("a realm with groups has no genesis"))?;
         let is_usable = |SetManifest { header, splits, .. }: &SetManifest| {
             let then = ShardMap::after(header.data_groups, splits.iter().copied());

@@ -219,9 +219,12 @@ impl Backups {
     }
 
     async fn save_data(&self, written: &AtomicU64) -> ApiResult<CreatedBackup> {
-        let (groups, own) = (&self.parts.groups, self.parts.node);
+        let groups = &self.parts.groups;
+        let own = self.parts.node;
         // The handles keep a replica that moves away from being deleted during the upload.
-        let (mut replicas, mut pinned, mut remote) = (Vec::new(), Vec::new(), Vec::new());
+        let mut replicas = Vec::new();
+        let mut pinned = Vec::new();
+        let mut remote = Vec::new();
         let created = self.time_of(BackupSetKind::Data).await?;
         let shards = self.settled_shards().await?;
         let without_quorum = self.without_quorum(&shards).await?;
@@ -244,7 +247,8 @@ impl Backups {
                 .await
                 .map_err(api_error)?;
         }
-        let (mut parts, mut stale) = (Vec::new(), Vec::new());
+        let mut parts = Vec::new();
+        let mut stale = Vec::new();
         for id in without_quorum {
             let (part, saved) = Box::pin(self.request_stale_part(&name, id)).await?;
             parts.push(part);

@@ -24,7 +24,8 @@ impl Backups {
     pub(super) async fn settled_shards(&self) -> ApiResult<Arc<ShardMap>> {
         self.control().read_barrier(BARRIER_TIMEOUT).await?;
         self.check_loaded()?;
-        let (mut table, groups) = (self.parts.groups.watch_table(), &self.parts.groups);
+        let mut table = self.parts.groups.watch_table();
+        let groups = &self.parts.groups;
         let settled = table.wait_for(|table| {
             table
                 .as_ref()
@@ -103,7 +104,8 @@ impl Backups {
     /// Has the furthest replica of a group without a quorum upload its part. Returns it with the time up to which it is
     /// complete, which only an earlier set can show.
     pub(super) async fn request_stale_part(&self, name: &str, group: GroupId) -> ApiResult<(Part, TimeMs)> {
-        let (groups, own) = (&self.parts.groups, self.parts.node);
+        let groups = &self.parts.groups;
+        let own = self.parts.node;
         let failed = |cause: &str| {
             let advice = format!("start its nodes, or run `eunoe cluster recover-group {group}`");
             let message = format!("group {group} was not saved: it has no quorum, and {cause}; {advice}");
@@ -154,7 +156,8 @@ impl Backups {
         from: NodeId,
         request: UploadPartRequest,
     ) -> ApiResult<Option<UploadPartResponse>> {
-        let (name, group) = (&request.name, GroupId(request.group));
+        let name = &request.name;
+        let group = GroupId(request.group);
         let (Some(replica), true) = (
             self.parts.groups.replica(group),
             Header::parse_name(name).is_some_and(|(_, node)| node == from),

@@ -135,7 +135,8 @@ fn a_fast_clock_does_not_make_a_set_the_newest() {
 
 #[test]
 fn nothing_is_pruned_without_a_restorable_backup() {
-    let (data, keys) = (set(Data, 40, (2, 7, 80)), set(Keys, 41, (2, 6, 81)));
+    let data = set(Data, 40, (2, 7, 80));
+    let keys = set(Keys, 41, (2, 6, 81));
     assert_eq!(pruned(&[data.clone(), keys], 7, 1), None);
     assert_eq!(pruned(&[data], 7, 1), None);
     assert_eq!(pruned(&[set(Keys, 41, (2, 7, 81))], 7, 1), None);
@@ -179,7 +180,8 @@ fn the_inventory_has_only_what_a_restore_could_use() {
         let found = Inventory::of((&of(Data), &of(Keys)), &genesis(), &[7]);
         (found.keys_epoch, found.data_saved.map(|time| time.0))
     };
-    let (data, keys) = (set(Data, 40, (2, 7, 80)), set(Keys, 41, (2, 7, 81)));
+    let data = set(Data, 40, (2, 7, 80));
+    let keys = set(Keys, 41, (2, 7, 81));
     assert_eq!(found(std::slice::from_ref(&keys)), (Some(7), None));
     // The newer data needs keys that were never saved.
     assert_eq!(

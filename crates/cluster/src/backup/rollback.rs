@@ -26,7 +26,8 @@ const BEHIND: &str = "the backup destination has key trees of a later epoch, so 
 /// the first time that it finds no rollback, also because the destination is empty or unreadable. After a later
 /// finding, the node refuses clients but keeps the root key, of which it may have the last copy.
 pub async fn watch(shared: &NodeContext, backups: &Backups, unseal: impl FnOnce()) -> Result<(), NodeError> {
-    let (mut unseal, mut sets) = (Some(unseal), Vec::new());
+    let mut unseal = Some(unseal);
+    let mut sets = Vec::new();
     while !shared.has_genesis() {
         sleep(POLL_INTERVAL).await;
     }

@@ -65,7 +65,8 @@ impl ClusterClock {
     /// If no node's wall clock is plausible.
     pub fn date(&self) -> Result<TimeMs, NoDate> {
         let track = self.track().ok_or(NoDate::Unconfirmed)?;
-        let (own, at_ms) = (env::now(), env::monotonic_ms());
+        let own = env::now();
+        let at_ms = env::monotonic_ms();
         match track.dating.clock().map(|clock| time_at(clock, at_ms)) {
             Some(time) if time.0.abs_diff(own.0) <= OWN_CLOCK_MS_MAX => Ok(own),
             Some(time) => Ok(time),
@@ -111,7 +112,8 @@ impl ClusterClock {
 
     /// Returns what this node reports to its peers.
     pub fn report(&self) -> Option<ClockReport> {
-        let (track, at_ms) = (self.track()?, env::monotonic_ms());
+        let track = self.track()?;
+        let at_ms = env::monotonic_ms();
         Some(ClockReport {
             confirmations: track.confirmations,
             confirmed: time_at(track.confirmed, at_ms),
@@ -124,8 +126,10 @@ impl ClusterClock {
 
     /// Returns the state of the clocks, or `None` before the first round.
     pub fn status(&self) -> Option<ClockStatus> {
-        let (track, at_ms) = (self.track()?, env::monotonic_ms());
-        let (dating, unconfirmed_ms) = (track.dating.clock(), track.unconfirmed_ms());
+        let track = self.track()?;
+        let at_ms = env::monotonic_ms();
+        let dating = track.dating.clock();
+        let unconfirmed_ms = track.unconfirmed_ms();
         let reference = dating.unwrap_or(track.confirmed);
         let walls = self.walls.read().unwrap_or_else(PoisonError::into_inner);
         Some(ClockStatus {

@@ -55,7 +55,8 @@ impl Clocks {
         let others = nodes.iter().copied().filter(|node| *node != own);
         let others: Vec<_> = others.map(|node| read_peer(peers, node)).collect();
         let mut readings: Vec<Reading> = join_all(others).await.into_iter().flatten().collect();
-        let (time, at_ms) = (env::now(), env::monotonic_ms());
+        let time = env::now();
+        let at_ms = env::monotonic_ms();
         readings.push(Reading {
             node: own,
             wall: offset(time, at_ms),

@@ -150,7 +150,8 @@ impl Track {
     }
 
     fn next_dating(&self, clocks: &Clocks) -> Dating {
-        let (agreed, floor) = (self.agreed(clocks), self.confirmed - TOLERANCE_MS);
+        let agreed = self.agreed(clocks);
+        let floor = self.confirmed - TOLERANCE_MS;
         let has_lasted = agreed.is_some() && self.steady_for_ms(clocks.at_ms) >= FOLLOW_AFTER_MS;
         if let Dating::Settled { clock, ceiling } = self.dating
             && clock >= floor
@@ -172,7 +173,8 @@ impl Track {
 
     /// Chooses among the wall clocks when no monotonic clock has measured the time since the confirmed one.
     fn most_plausible(&self, agreed: Option<Offset>, clocks: &Clocks) -> Dating {
-        let (floor, top) = (self.confirmed - TOLERANCE_MS, self.confirmed + DOWNTIME_MS_MAX);
+        let floor = self.confirmed - TOLERANCE_MS;
+        let top = self.confirmed + DOWNTIME_MS_MAX;
         if let Some(clock) = agreed.filter(|clock| (floor..=top).contains(clock)) {
             return Dating::settled(clock);
         }

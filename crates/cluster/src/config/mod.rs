@@ -273,7 +273,9 @@ impl Config {
             "members",
             "must be 1 to 7 (1 to 64 to join a cluster)",
         )?;
-        let (mut ids, mut addresses, mut keys) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+        let mut ids = BTreeSet::new();
+        let mut addresses = BTreeSet::new();
+        let mut keys = BTreeSet::new();
         for (index, member) in self.members.iter().enumerate() {
             let require =
                 |holds, field: &str, problem| require(holds, &format!("members[{index}].{field}"), problem);

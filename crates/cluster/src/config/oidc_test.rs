@@ -32,10 +32,8 @@ fn each_further_source_of_credentials_states_its_grant() {
         format!("[[identity.issuers]]\nissuer = '{name}'\naudience = 'a'\njwks_file = '/k'\n{keys}\n")
     };
     let authority = |keys: &str| format!("[[tls.client_authorities]]\nca = '/c'\n{keys}\n");
-    let (all, visitors) = (
-        "[identity.oidc]\nissuer = 'i'\naudience = 'a'\njwks_file = '/k'\n",
-        "roles = ['subject']\ntenants = ['shop']",
-    );
+    let all = "[identity.oidc]\nissuer = 'i'\naudience = 'a'\njwks_file = '/k'\n";
+    let visitors = "roles = ['subject']\ntenants = ['shop']";
     for (tables, expected) in [
         (issuer("i", visitors) + &issuer("j", visitors), ""),
         (format!("{all}{visitors}"), ""),

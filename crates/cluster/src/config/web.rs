@@ -95,7 +95,8 @@ impl WebConfig {
 /// default. `*` is rejected, so every origin must be listed.
 fn origin(text: &str) -> Option<HeaderValue> {
     let uri: Uri = text.parse().ok()?;
-    let (scheme, authority) = (uri.scheme_str()?, uri.authority()?);
+    let scheme = uri.scheme_str()?;
+    let authority = uri.authority()?;
     let default_port = match scheme {
         "https" => 443,
         "http" => 80,

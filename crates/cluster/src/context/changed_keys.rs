@@ -40,7 +40,8 @@ mod tests {
 
     #[test]
     fn it_returns_all_keys_since_the_last_call_or_none() {
-        let (keys, [one, two]) = (ChangedKeys::default(), [1, 2].map(|byte| Kid([byte; 16])));
+        let keys = ChangedKeys::default();
+        let [one, two] = [1, 2].map(|byte| Kid([byte; 16]));
         keys.add(&[one]);
         assert_eq!(keys.take(), None);
         keys.add(&[two]);

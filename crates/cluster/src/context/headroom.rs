@@ -102,7 +102,8 @@ mod tests {
 
     #[test]
     fn only_a_responding_member_that_stores_the_data_refuses_it() {
-        let (headroom, full) = (Headroom::default(), NodeId(2));
+        let headroom = Headroom::default();
+        let full = NodeId(2);
         headroom.record(full, Some(0));
         assert_eq!(headroom.admit(0, |_| true), Err(Shortage::Reached(full)));
         assert_eq!(headroom.admit(1, |node| node != full), Ok(()));

@@ -42,9 +42,11 @@ mod tests {
 
     #[test]
     fn time_without_quorum_counts_from_the_last_known_quorum() {
-        let (quorums, started) = (Quorums::default(), Instant::now());
+        let quorums = Quorums::default();
+        let started = Instant::now();
         let at = |seconds| started + Duration::from_secs(seconds);
-        let (one, two) = (GroupId(1), GroupId(2));
+        let one = GroupId(1);
+        let two = GroupId(2);
         let time_without_quorum = |seconds| {
             let time_without_quorum = quorums.time_without_quorum(at(seconds)).into_iter();
             time_without_quorum

@@ -67,7 +67,8 @@ pub async fn sweep_keyring(shared: Arc<NodeContext>) -> Result<(), NodeError> {
 /// Destroys obsolete roots and records an attestation of that. Runs until the node shuts down.
 pub async fn destroy_old_roots(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let mut changed = shared.control_changes.watch();
-    let (mut done, mut next_scan) = (None, Instant::now());
+    let mut done = None;
+    let mut next_scan = Instant::now();
     let mut share_read = ShareReadState::default();
     loop {
         changed.mark_unchanged();
@@ -187,14 +188,17 @@ async fn destroy_obsolete_shares(
     failpoint::reached_if(Failpoint::SwitchApplied, is_new);
     shared.keyring.refuse_before(epoch);
     if shared.keyring.has_stale_search_index() {
-        let (keyring, control) = (Arc::clone(&shared.keyring), shared.groups()?.control().clone());
+        let keyring = Arc::clone(&shared.keyring);
+        let control = shared.groups()?.control().clone();
         let forget = move || control.with_view(|view| keyring.forget_erased(view));
         shared.blocking(forget).await???;
     }
     // Another epoch may start while this one's keys drain. The caller checks the state again.
     let is_drained = shared.keyring.former_is_gone(epoch);
     failpoint::reached_if(Failpoint::RootWiped, || is_drained && is_new());
-    let (current, now, vault) = (slot_of(epoch)?, epoch.clone(), Arc::clone(&shared.vault));
+    let current = slot_of(epoch)?;
+    let now = epoch.clone();
+    let vault = Arc::clone(&shared.vault);
     let read_due = share_read.is_due(current);
     let newest_time = shared.groups()?.control().with_view(control::newest_time)??;
     let scanned = shared.blocking(move || {
@@ -277,7 +281,8 @@ fn oldest_unwrappable_epoch(old: &[Slot], current: u64, roots: &[(u64, u64, Root
 /// Records that the vault contained a share that this node had attested as destroyed, which means that the
 /// vault was rolled back to a copy.
 async fn report_rollback(shared: &Arc<NodeContext>, slot: Slot) -> Result<(), NodeError> {
-    let (groups, own) = (shared.groups()?, shared.config.node_id);
+    let groups = shared.groups()?;
+    let own = shared.config.node_id;
     let holder = groups.control().with_view(|view| control::holder(view, own))??;
     if holder.is_none_or(|holder| slot.epoch >= holder.share) {
         return Ok(());
@@ -328,7 +333,8 @@ async fn attest(shared: &Arc<NodeContext>, oldest: u64) -> Result<bool, NodeErro
 
 /// Returns whether this node has yet to attest that nothing on it can unwrap keys from before epoch `oldest`.
 fn owes_attestation(shared: &NodeContext, oldest: u64) -> Result<bool, NodeError> {
-    let (groups, own) = (shared.groups()?, shared.config.node_id);
+    let groups = shared.groups()?;
+    let own = shared.config.node_id;
     let held = groups.control().with_view(|view| control::holder(view, own))??;
     Ok(held.is_some_and(|holder| holder.oldest() < oldest))
 }

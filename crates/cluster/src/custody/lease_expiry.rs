@@ -21,7 +21,8 @@ pub(crate) fn next_lease_expiry(
     let Some(group) = shared.group(eunoe_types::GroupId::CONTROL) else {
         return Ok(None);
     };
-    let (term, now_ms) = (group.leadership().term, shared.keyring.lease().now_ms());
+    let term = group.leadership().term;
+    let now_ms = shared.keyring.lease().now_ms();
     // Evaluate this for every node, so that the term is recorded from its start.
     let unleased = |node: NodeId| shared.granted_leases.unleased_ms(node, term, now_ms);
     let held = control::holders(view)?.into_iter();

@@ -52,7 +52,8 @@ pub(crate) async fn request_shares(
         if let (true, RootPart::Deferred(deferred)) = (holder == own, &part) {
             return (holder, own_deferred_share(shared, slot, deferred).await);
         }
-        let (part, timeout) = ((part, slot), request_timeout(shared));
+        let part = (part, slot);
+        let timeout = request_timeout(shared);
         let released = shared
             .peers
             .release_root(holder, part, shared.boot, &**shared, timeout);

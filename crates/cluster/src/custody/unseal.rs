@@ -28,7 +28,8 @@ const BACKOFF_MAX: Duration = Duration::from_secs(2);
 /// Keeps the keyring unsealed with the current root, as long as the lease lasts.
 pub async fn keep_unsealed(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
-    let (mut changed, mut backoff) = (shared.control_changes.watch(), BACKOFF_MIN);
+    let mut changed = shared.control_changes.watch();
+    let mut backoff = BACKOFF_MIN;
     loop {
         changed.mark_unchanged();
         if !shared.keyring.holds_root()

@@ -142,7 +142,8 @@ fn pending(
 }
 
 async fn run(group: Arc<Routes>, peers: Peers, mut waiting: RoundReceiver<Pending>) {
-    let (mut ready, mut turn) = (Vec::new(), Turn::default());
+    let mut ready = Vec::new();
+    let mut turn = Turn::default();
     while let Some(next) = waiting
         .collect(turn, &mut ready, limits::COMMAND_OPERATIONS_MAX)
         .await
@@ -156,7 +157,8 @@ async fn run(group: Arc<Routes>, peers: Peers, mut waiting: RoundReceiver<Pendin
 fn take_batch(ready: &mut Vec<Pending>) -> Vec<Pending> {
     // Skip an operation whose caller has already given up, so that it takes no space in the Raft log.
     ready.retain(|pending| !pending.reply.is_closed());
-    let (mut bytes, mut operations) = (0, 0);
+    let mut bytes = 0;
+    let mut operations = 0;
     let fits = |pending: &&Pending| {
         bytes += pending.operations().map(<[u8]>::len).sum::<usize>();
         operations += pending.operations().count();
@@ -175,12 +177,14 @@ async fn send(group: &Routes, peers: &Peers, turn: &mut Turn, batch: Vec<Pending
         MessageStage::Round.record(oldest.elapsed());
     }
     let operations = Vec::from_iter(batch.iter().flat_map(Pending::operations));
-    let (count, command) = (operations.len(), data::encode_command(operations.into_iter()));
+    let count = operations.len();
+    let command = data::encode_command(operations.into_iter());
     let deadline = (oldest + PROPOSE_TIMEOUT).max(Instant::now() + PROPOSE_TIMEOUT_MIN);
     // A command serves many calls but appears in at most one trace.
     let span = batch.iter().find_map(|pending| pending.span.clone());
     metrics::values(&metrics::BATCH, count as f64, &[]);
-    let (started, labels) = (Instant::now(), [Attribute::Group(group.remote.id())]);
+    let started = Instant::now();
+    let labels = [Attribute::Group(group.remote.id())];
     let proposed = proposal::propose_data(group, peers, turn, command.into(), deadline);
     let response = trace::under(span, Stage::Propose, &labels, proposed).await;
     metrics::record_duration(&metrics::PROPOSE, started.elapsed(), &[]);

@@ -105,7 +105,8 @@ impl<'a> DataGroup<'a> {
     ) -> Result<Vec<Q::Answer>, QueryError> {
         let (client, shards) = self.clients.resolve(self.shards)?;
         let local = client.routes.read(|replica| {
-            let (mut answers, mut bytes) = (Vec::new(), 0);
+            let mut answers = Vec::new();
+            let mut bytes = 0;
             for query in queries {
                 let answer = match run(replica, shards, query)? {
                     Ok(answer) => answer,
@@ -164,7 +165,8 @@ impl<'a> DataGroup<'a> {
     /// Proposes encoded operations to the leader, bypassing the batchers. They may be retried, so they must be
     /// idempotent.
     pub async fn propose(self, command: Bytes) -> Result<Vec<data::Reply>, SubmitError> {
-        let (routes, peers) = (&self.client().routes, &self.clients.parts.peers);
+        let routes = &self.client().routes;
+        let peers = &self.clients.parts.peers;
         let deadline = Instant::now() + COMMAND_TIMEOUT;
         let replies = proposal::propose_data(routes, peers, &mut Turn::default(), command, deadline).await?;
         replies.into_iter().map(proposal::in_this_group).collect()

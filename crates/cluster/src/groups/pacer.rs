@@ -90,7 +90,8 @@ mod tests {
 
     /// Uploads for [`RUN`], and returns how long each chunk waited.
     async fn upload(pacer: &Pacer) -> Vec<Duration> {
-        let (started, mut waits) = (Instant::now(), Vec::new());
+        let started = Instant::now();
+        let mut waits = Vec::new();
         while started.elapsed() < RUN {
             let asked = Instant::now();
             let _turn = pacer.admit().await;

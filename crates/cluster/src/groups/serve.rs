@@ -34,7 +34,8 @@ pub async fn answer(replica: &GroupHandle, request: QueryRequest) -> Result<Opti
     }
     let bytes_max =
         usize::try_from(request.bytes_max).map_or(RESPONSE_BYTES_MAX, |it| it.min(RESPONSE_BYTES_MAX));
-    let (mut answers, mut bytes) = (Vec::new(), 0);
+    let mut answers = Vec::new();
+    let mut bytes = 0;
     for query in &request.queries {
         let answer = |view: &dyn eunoe_core::StateView| data::answer(view, query);
         let rows = match replica.with_view(|view| data::read_shards(view, shards, answer))?? {

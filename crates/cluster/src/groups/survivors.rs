@@ -13,7 +13,8 @@ use super::Groups;
 impl Groups {
     /// Whether a replica's state has taken every step of its group's splits.
     fn has_current_shards(&self, replica: &GroupHandle) -> bool {
-        let (map, id) = (self.shards(), replica.id());
+        let map = self.shards();
+        let id = replica.id();
         let own = match replica.with_view(SplitRow::read) {
             Ok(Ok(Some(own))) => own.frozen_for().is_none().then_some(own.shards),
             Ok(Ok(None)) => ShardMap::initial(map.initial_count()).shards(id),
@@ -55,7 +56,8 @@ impl Groups {
                     .log_ends,
             ),
         };
-        let (mut furthest, mut unanswered) = (None, NodeSet::new());
+        let mut furthest = None;
+        let mut unanswered = NodeSet::new();
         for (node, ends) in nodes.iter().zip(join_all(nodes.iter().copied().map(ask)).await) {
             unanswered.extend(ends.is_none().then_some(*node));
             let end = ends.into_iter().flatten().find(|end| end.group == group.0);

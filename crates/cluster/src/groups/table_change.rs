@@ -21,7 +21,8 @@ pub async fn propose(groups: &Groups, change: ReplicaCommand) -> bool {
 
 /// Reports that the phase of this version of a group has ended, and returns whether the table has that now.
 pub async fn end_phase(groups: &Groups, group: GroupId, nodes: &GroupReplicas) -> bool {
-    let (node, version) = (groups.control().node_id(), nodes.version);
+    let node = groups.control().node_id();
+    let version = nodes.version;
     propose(
         groups,
         ReplicaCommand::PhaseEnded(ReplicaReport { node, group, version }),

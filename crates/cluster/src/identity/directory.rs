@@ -308,10 +308,8 @@ mod tests {
         let known = peer_at(1, 1, "no/osl/osl1");
         assert!(directory.admits(&known));
         assert_eq!(directory.get(NodeId(1)), Some(norway.clone()));
-        let (refused, changed) = (
-            directory.until_rejected(known, GroupId::CONTROL),
-            directory.changed(NodeId(1), norway),
-        );
+        let refused = directory.until_rejected(known, GroupId::CONTROL);
+        let changed = directory.changed(NodeId(1), norway);
         let waiting = tokio::spawn(futures::future::join(refused, changed));
         tokio::task::yield_now().await;
         assert!(!waiting.is_finished());
@@ -358,7 +356,8 @@ mod tests {
     #[tokio::test]
     async fn a_suspended_node_takes_part_only_in_the_control_group() {
         let directory = PeerDirectory::new(Policy::Eu27, [(NodeId(1), entry(1, 1))]);
-        let (control, data) = (GroupId::CONTROL, GroupId(1));
+        let control = GroupId::CONTROL;
+        let data = GroupId(1);
         assert!(directory.admits_to(&peer(1, 1), data));
         let cut = tokio::spawn(directory.until_rejected(peer(1, 1), data));
         let control_rejected = directory.until_rejected(peer(1, 1), control);

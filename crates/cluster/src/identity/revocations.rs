@@ -69,7 +69,8 @@ impl Revocations {
         if changes <= self.read(|revoked| revoked.changes) {
             return Ok(());
         }
-        let (keys, subjects) = (control::revoked_keys(view)?, control::revoked_subjects(view)?);
+        let keys = control::revoked_keys(view)?;
+        let subjects = control::revoked_subjects(view)?;
         self.0.send_if_modified(|revoked| {
             if changes <= revoked.changes {
                 return false;

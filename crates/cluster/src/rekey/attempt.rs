@@ -38,7 +38,8 @@ pub(super) async fn rekey(
     let before: EpochRow = control
         .with_view(control::epoch)??
         .ok_or_else(|| Fault::broken("a fenced key is older than the first epoch"))?;
-    let (epoch, attempt) = (before.epoch + 1, before.last_attempt + 1);
+    let epoch = before.epoch + 1;
+    let attempt = before.last_attempt + 1;
     let plan = plan(shared, keys).await?;
     let recipients = recipients(shared, failed).await?;
     let start = StartEpoch {
@@ -107,7 +108,8 @@ async fn prepare(
     sharing: eunoe_crypto::Sharing,
 ) -> Result<PreparedEpoch, RekeyError> {
     let unsealed = shared.keyring.unsealed().map_err(|_| RekeyError::Sealed)?;
-    let (control, arena) = (shared.groups()?.control().clone(), shared.keyring.arena().clone());
+    let control = shared.groups()?.control().clone();
+    let arena = shared.keyring.arena().clone();
     let make = move || {
         control.with_view(|view| {
             unsealed.prepare_epoch(view, &plan, attempt, sharing, &arena, &mut SystemEntropy)

@@ -93,9 +93,11 @@ mod tests {
 
     #[test]
     fn a_fence_dated_tomorrow_waits_only_for_the_period() {
-        let (today, tomorrow) = (TimeMs(DAY_MS), TimeMs(2 * DAY_MS));
+        let today = TimeMs(DAY_MS);
+        let tomorrow = TimeMs(2 * DAY_MS);
         let start = Instant::now();
-        let (half, expired) = (start + PERIOD / 2, start + PERIOD);
+        let half = start + PERIOD / 2;
+        let expired = start + PERIOD;
         let mut timers = FenceTimers::new(PERIOD);
         timers.observe(start, [7].into_iter());
         timers.observe(half, [7, 9].into_iter());
@@ -118,20 +120,20 @@ mod tests {
         let start = Instant::now();
         let mut timers = FenceTimers::new(PERIOD);
         timers.observe(start, [7].into_iter());
-        let (fenced, now) = (TimeMs(DAY_MS), (TimeMs(DAY_MS + 60_000), start));
+        let fenced = TimeMs(DAY_MS);
+        let now = (TimeMs(DAY_MS + 60_000), start);
         assert!(timers.has_waited(7, fenced, now));
         assert!(!timers.has_waited(7, TimeMs(fenced.0 + 1), now));
     }
 
     #[test]
     fn holds_expire_by_either_clock_in_order_of_expiry() {
-        let (today, tomorrow) = (TimeMs(DAY_MS), TimeMs(2 * DAY_MS));
+        let today = TimeMs(DAY_MS);
+        let tomorrow = TimeMs(2 * DAY_MS);
         let start = Instant::now();
-        let (long, short, late) = (
-            (7, ErasureId([1; 16])),
-            (8, ErasureId([2; 16])),
-            (9, ErasureId([3; 16])),
-        );
+        let long = (7, ErasureId([1; 16]));
+        let short = (8, ErasureId([2; 16]));
+        let late = (9, ErasureId([3; 16]));
         let mut timers = FenceTimers::new(PERIOD);
         // Fenced half a minute ago, now, and tomorrow according to a wrong clock.
         timers.hold(long, TimeMs(DAY_MS - 30_000), 120, (today, start));

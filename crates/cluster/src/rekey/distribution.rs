@@ -28,7 +28,8 @@ pub(super) async fn distribute(
     dealt: DealtRoot,
     recipients: &Recipients,
 ) -> Result<RootCommitments, RekeyError> {
-    let (own, sharing) = (shared.config.node_id, &recipients.sharing);
+    let own = shared.config.node_id;
+    let sharing = &recipients.sharing;
     let deferred = record_share_keys(shared, slot, &dealt, recipients).await?;
     let present = recipients.present();
     let share_of = |node: NodeId| {

@@ -40,8 +40,10 @@ pub async fn drive(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
     let mut changed = shared.control_changes.watch();
     let period = Duration::from_secs(shared.config.erasure.epoch_period_s.into());
-    let (mut waiting, mut retries) = (FenceTimers::new(period), RekeyRetries::new(period));
-    let (mut refresh, mut exports) = (reshare::ReshareState::default(), ExportWait::default());
+    let mut waiting = FenceTimers::new(period);
+    let mut retries = RekeyRetries::new(period);
+    let mut refresh = reshare::ReshareState::default();
+    let mut exports = ExportWait::default();
     let mut unsaved = UnsavedTimer::new(period);
     loop {
         changed.mark_unchanged();

@@ -70,7 +70,8 @@ pub(super) async fn derive(
     epoch: &EpochRow,
     root: &RootRow,
 ) -> Result<ShareKeys, RekeyError> {
-    let (slot, _held) = (slot_of(epoch)?, shared.keyring.expect_root(epoch.epoch)?);
+    let slot = slot_of(epoch)?;
+    let _held = shared.keyring.expect_root(epoch.epoch)?;
     let shares = request_shares(shared, slot, root).await?;
     let shares = shares.map_err(|_| RekeyError::NoShareKey)?;
     let derived = shares.share_keys(slot.into(), shared.keyring.arena())?;

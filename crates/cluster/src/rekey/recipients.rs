@@ -60,7 +60,8 @@ impl Candidates {
     /// `failed` to store a share, or they are suspended.
     pub async fn find(shared: &NodeContext, failed: &[NodeId]) -> Result<Self, NodeError> {
         let control = shared.groups()?.control().clone();
-        let (own, members) = (shared.config.node_id, control.leadership().members);
+        let own = shared.config.node_id;
+        let members = control.leadership().members;
         let eligible = control.with_view(|view| eligible_holders(view, &members))??;
         let can_defer = control.with_view(|view| Capability::DeferredShares.is_enabled(view))??;
         // A node outside the group would not learn of the attempt.
@@ -190,7 +191,8 @@ pub(super) struct EligibleHolders {
 /// Returns all eligible holders: the voters, and the recovery holders that are members, provided that there
 /// are two voters to verify the re-key.
 pub(super) fn eligible_holders(view: &dyn StateView, members: &Members) -> Result<EligibleHolders, Fault> {
-    let (sharers, recovery) = (share_recipients(view)?, control::recovery_holders(view)?);
+    let sharers = share_recipients(view)?;
+    let recovery = control::recovery_holders(view)?;
     let barred = control::suspended(view)?;
     let suspended = members.voters.iter().filter(|id| barred.contains(id)).count();
     let mut deferred = Vec::new();

@@ -134,9 +134,11 @@ mod tests {
 
     #[test]
     fn reshares_back_off_while_a_vault_stays_unavailable() {
-        let (mut reshare, started) = (ReshareState::default(), Instant::now());
+        let mut reshare = ReshareState::default();
+        let started = Instant::now();
         let has_share = [(process(2), true), (process(3), false)];
-        let (mut root, mut reshares) = ([0; 32], Vec::new());
+        let mut root = [0; 32];
+        let mut reshares = Vec::new();
         for second in 0..60 {
             if reshare.is_useful(&has_share, root, started + Duration::from_secs(second), MAX_DELAY) {
                 reshares.push(second);
@@ -148,10 +150,12 @@ mod tests {
 
     #[test]
     fn backoff_applies_only_to_processes_that_a_reshare_left_out() {
-        let (mut reshare, now) = (ReshareState::default(), Instant::now());
+        let mut reshare = ReshareState::default();
+        let now = Instant::now();
         let mut is_useful =
             |has_share: &[(Process, bool)], root| reshare.is_useful(has_share, [root; 32], now, MAX_DELAY);
-        let (two, three) = (process(2), process(3));
+        let two = process(2);
+        let three = process(3);
         assert!(is_useful(&[(three, false)], 1));
         assert!(is_useful(&[(three, false)], 1), "the attempt failed");
         assert!(!is_useful(&[(three, false)], 2));

@@ -122,7 +122,8 @@ mod tests {
 
     #[test]
     fn failed_attempts_back_off() {
-        let (mut retries, started) = (RekeyRetries::new(Duration::from_secs(60)), Instant::now());
+        let mut retries = RekeyRetries::new(Duration::from_secs(60));
+        let started = Instant::now();
         retries.failed(started);
         let mut attempts = Vec::new();
         for second in 1..200 {
@@ -141,7 +142,8 @@ mod tests {
 
     #[test]
     fn change_that_may_yield_more_shares_retries_immediately() {
-        let (mut retries, now) = (RekeyRetries::new(BACKOFF_MAX), Instant::now());
+        let mut retries = RekeyRetries::new(BACKOFF_MAX);
+        let now = Instant::now();
         let mut is_time = |nodes: &[u64], voters| {
             let is_time = retries.is_time(available(nodes, voters), now);
             retries.failed(now);

@@ -26,7 +26,9 @@ pub(super) fn due(
     // ones.
     candidates.sort_unstable();
     waiting.observe(now.1, candidates.iter().map(|(fence, _)| *fence));
-    let (mut is_due, mut keys, mut finished) = (false, Vec::new(), BTreeSet::new());
+    let mut is_due = false;
+    let mut keys = Vec::new();
+    let mut finished = BTreeSet::new();
     for (fence, id) in candidates {
         let row = erasure_in_progress(view, &id)?;
         if row.state != ErasureState::Fenced {

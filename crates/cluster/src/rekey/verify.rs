@@ -109,11 +109,9 @@ async fn verify_attempt(
     let Some((rebuilt, has_valid_keys)) = reconstruct(shared, slot, root).await? else {
         return Ok(false);
     };
-    let (control, pending_epoch, root_commit) = (
-        shared.groups()?.control().clone(),
-        epoch.clone(),
-        rebuilt.commitment(),
-    );
+    let control = shared.groups()?.control().clone();
+    let pending_epoch = epoch.clone();
+    let root_commit = rebuilt.commitment();
     let found = shared.low_priority(move || {
         let found = control.with_view(|view| {
             if !has_valid_keys {

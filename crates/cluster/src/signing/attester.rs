@@ -62,11 +62,9 @@ pub struct Signer {
 impl Signer {
     /// Builds this node's signer, and reads the last checkpoint that it cosigned.
     pub fn new(config: &Config, vault: &dyn ErasableVault, parts: SigningParts) -> Result<Self, Fault> {
-        let (node, realm, vault) = (
-            config.node_id,
-            config.realm,
-            vaults::attested_class(config, vault),
-        );
+        let node = config.node_id;
+        let realm = config.realm;
+        let vault = vaults::attested_class(config, vault);
         let cosigner = Cosigner::from_seed(cosigner_name(realm, node)?, parts.cosign.expose());
         let cosigner = cosigner.map_err(|_| Fault::broken("the cosigning key is invalid"))?;
         let cosigned = CosignState::read(parts.cosigned, cosigner.verifier())?;

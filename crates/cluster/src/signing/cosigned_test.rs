@@ -50,7 +50,8 @@ fn load_state(store: &MemoryStore, key: &Cosigner) -> CosignState {
 
 #[test]
 fn cosigned_checkpoint_survives_restart_and_rejects_smaller_trees() {
-    let (store, key) = (MemoryStore::of(NEVER_COSIGNED), cosigner(1));
+    let store = MemoryStore::of(NEVER_COSIGNED);
+    let key = cosigner(1);
     let empty = Checkpoint::new(ORIGIN, 0, eunoe_evidence::merkle::empty_root(), Vec::new()).unwrap();
     let mut first = load_state(&store, &key);
     assert!(first.is_consistent(&EmptyState, &empty).unwrap());
@@ -64,10 +65,12 @@ fn cosigned_checkpoint_survives_restart_and_rejects_smaller_trees() {
 
 #[test]
 fn node_does_not_cosign_a_log_with_another_origin() {
-    let (store, key) = (MemoryStore::of(NEVER_COSIGNED), cosigner(1));
+    let store = MemoryStore::of(NEVER_COSIGNED);
+    let key = cosigner(1);
     let empty =
         |origin: &str| Checkpoint::new(origin, 0, eunoe_evidence::merkle::empty_root(), Vec::new()).unwrap();
-    let (before, restored) = (empty(ORIGIN), empty(&format!("{ORIGIN}/2")));
+    let before = empty(ORIGIN);
+    let restored = empty(&format!("{ORIGIN}/2"));
     assert!(
         load_state(&store, &key)
             .is_consistent(&EmptyState, &restored)

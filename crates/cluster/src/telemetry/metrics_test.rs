@@ -28,7 +28,8 @@ fn table() -> String {
             .iter()
             .map(|label| format!("`{label}`"))
             .collect();
-        let (kind, labels) = (kind(definition), labels.join(", "));
+        let kind = kind(definition);
+        let labels = labels.join(", ");
         table += &format!("| `{name}` | {kind} | {unit} | {labels} | {meaning} |\n");
     }
     table

@@ -138,7 +138,10 @@ fn format(span: &SpanContext) -> String {
 /// Parses a `traceparent` of version 00. Anything else is treated as absent.
 fn parse(header: &str) -> Option<SpanContext> {
     let mut fields = header.split('-');
-    let (version, trace, span, flags) = (fields.next()?, fields.next()?, fields.next()?, fields.next()?);
+    let version = fields.next()?;
+    let trace = fields.next()?;
+    let span = fields.next()?;
+    let flags = fields.next()?;
     let is_hex = |text: &str, digits| {
         text.len() == digits && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
     };
@@ -186,7 +189,8 @@ mod tests {
 
     #[test]
     fn malformed_headers_are_ignored() {
-        let (trace, span) = ("0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331");
+        let trace = "0af7651916cd43dd8448eb211c80319c";
+        let span = "b7ad6b7169203331";
         for header in [
             String::new(),
             "00".into(),

@@ -106,7 +106,8 @@ mod tests {
 
     #[test]
     fn the_operator_must_know_the_time_and_its_direction() {
-        let (early, late) = (TimeMs(0).after_days(100), TimeMs(0).after_days(500));
+        let early = TimeMs(0).after_days(100);
+        let late = TimeMs(0).after_days(500);
         for (time, confirmed, expected, direction, reason) in [
             (late, early, late, Direction::Forward, None),
             (early, late, early, Direction::Back, None),

@@ -68,7 +68,8 @@ pub async fn own(shared: &Arc<NodeContext>, checkpoint: &Checkpoint) -> Option<S
         return None;
     }
     let control = shared.group(GroupId::CONTROL)?;
-    let (own, checkpoint) = (Arc::clone(shared), checkpoint.clone());
+    let own = Arc::clone(shared);
+    let checkpoint = checkpoint.clone();
     let cosigned = shared.blocking(move || own.signer.cosign(&control, &checkpoint));
     match cosigned.await {
         Ok(Ok(line)) => line,

@@ -60,7 +60,8 @@ pub(crate) async fn open(visit: &Visit) -> Result<Reply, Problem> {
 }
 
 pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
-    let (id, client) = (visit.query.id()?, visit.client().await?);
+    let id = visit.query.id()?;
+    let client = visit.client().await?;
     let all = ask(list_breaches(&client)).await?;
     let breach = all
         .iter()
@@ -111,7 +112,8 @@ fn update_form(visit: &Visit, breach: &Breach) -> Markup {
 }
 
 pub(crate) async fn update(visit: &Visit) -> Result<Reply, Problem> {
-    let (query, id) = (&visit.query, visit.query.id()?);
+    let query = &visit.query;
+    let id = visit.query.id()?;
     let text = |name| Some(query.get(name).to_owned());
     let request = UpdateBreachRequest {
         breach_id: id.to_owned(),
@@ -132,23 +134,23 @@ pub(crate) async fn update(visit: &Visit) -> Result<Reply, Problem> {
 
 /// The scan of a large ledger takes longer than a page waits, so only the connection limits this.
 pub(crate) async fn report(visit: &Visit) -> Result<(String, String), Problem> {
-    let (id, client) = (visit.query.id()?, visit.client().await?);
+    let id = visit.query.id()?;
+    let client = visit.client().await?;
     let report = Box::pin(client.breach_report(id, |_| {})).await?;
     Ok((format!("breach-{id}.html"), report.html()))
 }
 
 pub(crate) async fn affected(visit: &Visit) -> Result<Markup, Problem> {
-    let (id, client) = (visit.query.id()?, visit.client().await?);
+    let id = visit.query.id()?;
+    let client = visit.client().await?;
     let mut request = ListAffectedRequest {
         breach_id: id.to_owned(),
         page_token: visit.query.after.clone(),
         ..Default::default()
     };
     let mut page = ask(client.list_affected(request.clone())).await?;
-    let (unconfirmed, gaps) = (
-        std::mem::take(&mut page.unconfirmed_nodes),
-        std::mem::take(&mut page.gaps),
-    );
+    let unconfirmed = std::mem::take(&mut page.unconfirmed_nodes);
+    let gaps = std::mem::take(&mut page.gaps);
     while page.people.is_empty() && !page.next_page_token.is_empty() {
         request.page_token = page.next_page_token;
         page = ask(client.list_affected(request.clone())).await?;

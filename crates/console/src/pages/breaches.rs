@@ -18,7 +18,8 @@ use crate::widgets::{Tone, aside, badge, card, code, sentence, table, text, time
 pub(super) const COLUMNS: [&str; 5] = ["Deadline", "Authority", "Risk", "Compromised", "Breach"];
 
 pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
-    let (client, query) = (visit.client().await?, &visit.query);
+    let client = visit.client().await?;
+    let query = &visit.query;
     let (all, unusual) = tokio::join!(
         ask(list_breaches(&client)),
         ask(client.list_unusual_readers(ListUnusualReadersRequest::default())),

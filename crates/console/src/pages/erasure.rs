@@ -32,7 +32,8 @@ pub(super) const STAGES: [(&str, &str); 4] = [
 ];
 
 pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
-    let (id, client) = (visit.query.id()?, visit.client().await?);
+    let id = visit.query.id()?;
+    let client = visit.client().await?;
     let erasure = ask(client.erasures().get(id)).await?;
     let evidence = evidence(visit, &client, &erasure, None).await;
     let mut about = vec![
@@ -94,7 +95,8 @@ async fn issued(visit: &Visit) -> Result<GetReceiptResponse, Problem> {
 }
 
 pub(crate) async fn waive(visit: &Visit) -> Result<Reply, Problem> {
-    let (query, id) = (&visit.query, visit.query.id()?);
+    let query = &visit.query;
+    let id = visit.query.id()?;
     let request = WaiveNotificationRequest {
         recipient: query.get("recipient").to_owned(),
         erasure_id: id.to_owned(),

@@ -19,7 +19,8 @@ use crate::widgets::{Tone, aside, badge, card, code, table, text, time, words};
 pub(super) const COLUMNS: [&str; 5] = ["Review", "Status", "Ground", "Held data", "Hold"];
 
 pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
-    let (client, query) = (visit.client().await?, &visit.query);
+    let client = visit.client().await?;
+    let query = &visit.query;
     let listed = ask(client.list_holds(ListHoldsRequest::default())).await?;
     let (holds, next) = query.rows(&listed.holds)?;
     let conversation = field("The conversation's reference", ("conversation", "text"), "", true);
@@ -43,7 +44,8 @@ pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
 /// Returns all deferred erasures.
 pub(super) async fn deferred(client: &Client) -> Result<Vec<DeferredErasure>, Problem> {
     ask(async {
-        let (mut all, mut page_token) = (Vec::new(), String::new());
+        let mut all = Vec::new();
+        let mut page_token = String::new();
         loop {
             let page = client
                 .list_deferred_erasures(ListDeferredErasuresRequest {

@@ -42,7 +42,8 @@ pub(super) async fn find(
     client: &Client,
     request: &mut FindSubjectsRequest,
 ) -> Result<(Vec<FoundSubject>, u64), Problem> {
-    let (started, mut found) = (Instant::now(), Vec::new());
+    let started = Instant::now();
+    let mut found = Vec::new();
     loop {
         let page = ask(find_page(client, request.clone(), &mut found)).await?;
         request.page_token = page.next_page_token;
@@ -54,7 +55,8 @@ pub(super) async fn find(
 }
 
 pub(crate) async fn search(visit: &Visit) -> Result<Markup, Problem> {
-    let (client, query) = (visit.client().await?, &visit.query);
+    let client = visit.client().await?;
+    let query = &visit.query;
     let mut request = FindSubjectsRequest {
         query: query.get("query").to_owned(),
         in_messages: !query.get("messages").is_empty(),
@@ -87,7 +89,8 @@ pub(crate) async fn search(visit: &Visit) -> Result<Markup, Problem> {
         let fields = html! { (hidden("query", &request.query)) (hidden("after", after)) @if in_messages { (hidden("messages", "1")) } };
         form(visit, "people", html! { (fields) (button(label)) })
     };
-    let (reference, is_complete) = (request.query.trim(), request.page_token.is_empty());
+    let reference = request.query.trim();
+    let is_complete = request.page_token.is_empty();
     let if_empty = match (is_complete, query.after.is_empty()) {
         (true, true) => "No person was found. Check the spelling, and ask the requester for other addresses.",
         (true, false) => "No further person was found.",

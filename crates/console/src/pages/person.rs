@@ -26,10 +26,8 @@ pub(super) async fn describe(client: &Client, subject: &str) -> Result<DescribeS
 
 pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
     let person = describe(&visit.client().await?, &visit.query.subject()?).await?;
-    let (status, known) = (
-        person.status.clone().unwrap_or_default(),
-        person.facts.clone().unwrap_or_default(),
-    );
+    let status = person.status.clone().unwrap_or_default();
+    let known = person.facts.clone().unwrap_or_default();
     let recipients = known.recipients.iter().map(|recipient| {
         let purposes = known
             .purposes
@@ -68,10 +66,8 @@ pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
 
 /// Shows a person's reference, and what is stored about them.
 pub(super) fn stored(person: &DescribeSubjectResponse) -> Markup {
-    let (stored, status) = (
-        person.stored.clone().unwrap_or_default(),
-        person.status.clone().unwrap_or_default(),
-    );
+    let stored = person.stored.clone().unwrap_or_default();
+    let status = person.status.clone().unwrap_or_default();
     let conversations = html! {
         (stored.conversations)
         @if stored.last_time.is_some() { small { "From " (time(stored.first_time)) " to " (time(stored.last_time)) } }

@@ -11,7 +11,8 @@ use crate::visit::Visit;
 use crate::widgets::{card, code, text};
 
 pub(crate) async fn preview_release(visit: &Visit) -> Result<Markup, Problem> {
-    let (id, client) = (visit.query.id()?, visit.client().await?);
+    let id = visit.query.id()?;
+    let client = visit.client().await?;
     let holds = ask(client.list_holds(ListHoldsRequest::default())).await?.holds;
     let hold = holds
         .iter()

@@ -105,7 +105,8 @@ pub(super) async fn preview(person: &Person<'_>) -> Result<Reply, Problem> {
 pub(super) async fn decide(person: &Person<'_>) -> Result<Reply, Problem> {
     let (client, described) = person.describe().await?;
     if let Some((purpose, choice)) = named(person, &described) {
-        let (subject, purpose) = (described.subject.clone(), purpose.name.clone());
+        let subject = described.subject.clone();
+        let purpose = purpose.name.clone();
         let note = person.visit.query.get("note").to_owned();
         match choice {
             Choice::Withdraw => drop(

@@ -80,7 +80,8 @@ pub(super) async fn request(person: &Person<'_>) -> Result<Reply, Problem> {
 
 /// Shows the erasure of a link whose person is no longer readable.
 pub(super) async fn progress(person: &Person<'_>) -> Result<Markup, Problem> {
-    let (l, console) = (person.l, &person.visit.console);
+    let l = person.l;
+    let console = &person.visit.console;
     let Some(ticket) = console.tickets.get(person.token) else {
         return Ok(html! { p.notice { (l.text("link_ended")) } });
     };
@@ -134,7 +135,8 @@ fn kept(person: &Person<'_>) -> Result<Ticket, Problem> {
 }
 
 pub(super) async fn receipt(person: &Person<'_>) -> Result<(String, String), Problem> {
-    let (ticket, client) = (kept(person)?, person.visit.client().await?);
+    let ticket = kept(person)?;
+    let client = person.visit.client().await?;
     let receipt = ask(client
         .erasures()
         .with_ticket(ticket.text)
@@ -144,7 +146,8 @@ pub(super) async fn receipt(person: &Person<'_>) -> Result<(String, String), Pro
 }
 
 pub(super) async fn ticket(person: &Person<'_>) -> Result<(String, String), Problem> {
-    let (ticket, client) = (kept(person)?, person.visit.client().await?);
+    let ticket = kept(person)?;
+    let client = person.visit.client().await?;
     // The ticket names the person, so a node must still accept the link.
     ask(client.erasures().with_ticket(&ticket.text).get(&ticket.erasure)).await?;
     Ok((format!("{}.eunoe-ticket", ticket.erasure), ticket.text))

@@ -29,10 +29,8 @@ pub(super) async fn page(person: &Person<'_>) -> Result<Markup, Problem> {
         Err(problem) if problem.reason == "ERASED" => return erasure::progress(person).await,
         found => found?,
     };
-    let (status, known) = (
-        described.status.unwrap_or_default(),
-        described.facts.unwrap_or_default(),
-    );
+    let status = described.status.unwrap_or_default();
+    let known = described.facts.unwrap_or_default();
     let is_deferred = status.erasure_deferred || status.erasure_pending;
     let reads = match known.controller {
         Some(_) => card(l.text("readers"), reads(l, &client, &described.subject).await?),
@@ -82,7 +80,9 @@ async fn reads(l: Language, client: &Client, subject: &str) -> Result<Markup, Pr
         page_size: 1_000,
         ..Default::default()
     };
-    let (mut newest, mut count, mut is_unconfirmed) = (VecDeque::new(), 0, false);
+    let mut newest = VecDeque::new();
+    let mut count = 0;
+    let mut is_unconfirmed = false;
     let mut gaps = Vec::new();
     for _ in 0..PAGES_MAX {
         let page = ask(client.list_accesses(request.clone())).await?;

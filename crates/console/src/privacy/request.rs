@@ -27,7 +27,8 @@ pub(super) fn form(person: &Person<'_>) -> Markup {
 
 /// Sending the form twice opens one case.
 pub(super) async fn send(person: &Person<'_>) -> Result<Markup, Problem> {
-    let (l, query) = (person.l, &person.visit.query);
+    let l = person.l;
+    let query = &person.visit.query;
     let request = OpenCaseRequest {
         kind: query.number("kind")?,
         note: query.get("note").to_owned(),

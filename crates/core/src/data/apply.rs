@@ -26,7 +26,8 @@ impl Machine for DataMachine {
         let operations = decode_command(command)?;
         let mut replies = Vec::with_capacity(operations.len());
         let mut hints = Hints::default();
-        let (mut last, mut changed) = (LastHead::default(), desk::index::Changed::new());
+        let mut last = LastHead::default();
+        let mut changed = desk::index::Changed::new();
         let mut own = SplitRow::read(txn)?;
         for operation in &operations {
             if let Some(rejection) = own.as_ref().and_then(|own| own.refuses(operation)) {

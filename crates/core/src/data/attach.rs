@@ -109,7 +109,8 @@ impl DropUpload {
 }
 
 pub(super) fn store(txn: &mut Txn<'_>, chunk: &StoreChunk<'_>) -> Result<Answer, Fault> {
-    let (id, attachment) = (&chunk.conversation, &chunk.attachment);
+    let id = &chunk.conversation;
+    let attachment = &chunk.attachment;
     let Some(mut head) = head(txn, id)? else {
         return Ok(Err(Rejection::NoSuchConversation));
     };
@@ -189,7 +190,8 @@ fn check(chunk: &StoreChunk<'_>, head: &HeadRow, known: Option<&AttachmentRow>) 
 }
 
 pub(super) fn drop_upload(txn: &mut Txn<'_>, upload: &DropUpload) -> Result<Answer, Fault> {
-    let (id, attachment) = (&upload.conversation, &upload.attachment);
+    let id = &upload.conversation;
+    let attachment = &upload.attachment;
     let waiting = txn.decoded(&UploadRow::key(id, attachment), UploadRow::decode)?;
     if waiting.is_some_and(|row| row.time <= upload.before) {
         txn.delete(UploadRow::key(id, attachment));

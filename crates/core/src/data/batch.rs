@@ -70,7 +70,8 @@ pub(super) fn append(txn: &mut Txn<'_>, batch: &Batch<'_>) -> Result<Answer, Fau
         }
         None => {}
     }
-    let (mut trial, mut results) = (Txn::new(&*txn), Vec::with_capacity(batch.messages.len()));
+    let mut trial = Txn::new(&*txn);
+    let mut results = Vec::with_capacity(batch.messages.len());
     for (message, options) in &batch.messages {
         match append_with(&mut trial, message, *options)? {
             Ok(Reply::Appended(appended)) => results.push(appended),

@@ -10,7 +10,8 @@ pub type KeyRange = (Vec<u8>, Vec<u8>);
 pub fn key_ranges(shards: ShardRange, steps: u64) -> Vec<KeyRange> {
     // A conversation's id starts with its shard, and the rest is random. Cuts use two bytes of it, because a
     // group may have only a few shards.
-    let (start, width) = (u64::from(shards.first().0) << 8, (shards.count() as u64) << 8);
+    let start = u64::from(shards.first().0) << 8;
+    let width = (shards.count() as u64) << 8;
     let steps = steps.min(width).max(1);
     let cut = |table: u8| {
         let inside = (1..steps).map(move |number| {

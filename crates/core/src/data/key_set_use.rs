@@ -35,7 +35,8 @@ impl OutOfOrderUse {
     /// Parses a row key. Its length distinguishes edits from attachments.
     pub(super) fn read(key: &[u8]) -> Result<(ConversationId, u32, Self), DecodeError> {
         let mut d = Decoder::new(key.get(1..).unwrap_or_default());
-        let (conversation, key_set) = (ConversationId(d.array()?), u32::from_be_bytes(d.array()?));
+        let conversation = ConversationId(d.array()?);
+        let key_set = u32::from_be_bytes(d.array()?);
         let used = match key.len() {
             29 => Self::Edit(Seq(u64::from_be_bytes(d.array()?))),
             _ => Self::Attachment(AttachmentId(d.array()?)),

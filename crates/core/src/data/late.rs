@@ -25,12 +25,14 @@ pub fn without_erased_ciphertext(view: &dyn StateView, command: &[u8]) -> Result
     let Ok(mut operations) = decode_command(command) else {
         return Ok(None);
     };
-    let (txn, mut is_changed) = (Txn::new(view), false);
+    let txn = Txn::new(view);
+    let mut is_changed = false;
     let own = SplitRow::read(view)?;
     for operation in &mut operations {
         // This group no longer knows which keys another group's conversation uses.
         if let Some(shard) = own.as_ref().and_then(|own| own.foreign_shard(operation)) {
-            let (conversation, time) = (ConversationId([shard.0; 16]), TimeMs(0));
+            let conversation = ConversationId([shard.0; 16]);
+            let time = TimeMs(0);
             (*operation, is_changed) = (Operation::Close { conversation, time }, true);
         }
         is_changed |= empty(&txn, operation)?;

@@ -93,7 +93,8 @@ fn purge_records(txn: &mut Txn<'_>, kid: &Kid, budget: &mut Budget) -> Result<bo
 fn purge_key(txn: &mut Txn<'_>, kid: &Kid, row: &mut PurgeRow, budget: &mut Budget) -> Result<bool, Fault> {
     // The others are purged in order, and an erased key gets no more. Seeking from the start would pass the deleted
     // rows again.
-    let (own, mut after) = (ConversationId(kid.0), None);
+    let own = ConversationId(kid.0);
+    let mut after = None;
     loop {
         let conversation = match (&row.cursor, row.own_done) {
             (Some(cursor), _) => cursor.conversation,
@@ -237,7 +238,8 @@ fn key_set(txn: &Txn<'_>, id: &ConversationId, number: u32) -> Result<KeySetRow,
 /// Returns the last message that may use a set: the one that came with the first key set added after this set
 /// stopped being usable.
 fn last_use(txn: &Txn<'_>, id: &ConversationId, number: u32, head: &HeadRow) -> Result<Seq, Fault> {
-    let (mut low, mut high) = (number + 1, head.key_sets);
+    let mut low = number + 1;
+    let mut high = head.key_sets;
     while low < high {
         let middle = low + (high - low) / 2;
         if key_set(txn, id, middle)?.usable_from > number {
@@ -261,7 +263,8 @@ fn empty_out_of_order_uses(
     budget: &mut Budget,
 ) -> Result<bool, Fault> {
     let mut erased_sets = ErasedSets::of(*id);
-    let (prefix, mut after) = (OutOfOrderUse::prefix(id, number), None);
+    let prefix = OutOfOrderUse::prefix(id, number);
+    let mut after = None;
     while let Some((key, _)) = txn.scan_prefix(&prefix, after.as_deref(), 1)?.pop() {
         if budget.is_spent() {
             return Ok(false);

@@ -177,7 +177,8 @@ pub fn messages(
 ) -> Result<Vec<(Seq, MessageRow)>, Fault> {
     let after = MessageRow::key(id, Seq(to.0.saturating_add(1)));
     let read = |first: Seq, backward: bool| {
-        let (mut page, mut bytes) = (Vec::new(), 0usize);
+        let mut page = Vec::new();
+        let mut bytes = 0usize;
         let range = ScanRange {
             from: &MessageRow::key(id, first),
             to: &after,
@@ -210,7 +211,8 @@ pub fn messages(
 /// Returns the first message at or after `time`, or one past the last message if there is none. Times never
 /// decrease in a conversation, so this is a binary search.
 pub fn seq_at_time(view: &dyn StateView, id: &ConversationId, time: TimeMs, last: Seq) -> Result<Seq, Fault> {
-    let (mut low, mut high) = (1, last.0.saturating_add(1));
+    let mut low = 1;
+    let mut high = last.0.saturating_add(1);
     while low < high {
         let middle = low + (high - low) / 2;
         let found = message_time(view, id, Seq(middle))?

@@ -193,7 +193,8 @@ pub(super) fn redact(txn: &mut Txn<'_>, redact: &Redact) -> Result<Answer, Fault
             replayed: true,
         })));
     }
-    let (reason, time) = (redact.reason, redact.time.max(last_change(&row)));
+    let reason = redact.reason;
+    let time = redact.time.max(last_change(&row));
     let revision = next_revision(&mut head);
     let revision_state = RevisionState::Redacted {
         reason,

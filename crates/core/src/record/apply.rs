@@ -31,7 +31,8 @@ pub(crate) fn check(
     writes: &[RecordWrite],
     is_usable: impl Fn(&Kid) -> Result<bool, Fault>,
 ) -> Result<Verdict, Fault> {
-    let (mut refusal, mut absent) = (None, Vec::with_capacity(writes.len()));
+    let mut refusal = None;
+    let mut absent = Vec::with_capacity(writes.len());
     for write in writes {
         let stored = get(txn, &write.name)?.map(|row| row.sealed.version);
         absent.push(stored.is_none());

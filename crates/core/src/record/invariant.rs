@@ -15,7 +15,8 @@ pub(crate) fn record(
     (key, value): (&[u8], &[u8]),
     is_control: bool,
 ) -> Result<(), Unchecked> {
-    let (name, row) = (RecordName::from_key(key)?, StoredRecord::decode(value)?);
+    let name = RecordName::from_key(key)?;
+    let row = StoredRecord::decode(value)?;
     let mut is_valid = name.collection.is_control() == is_control && row.sealed.refs.contains(name.owner);
     for kid in row.sealed.indexed_keys() {
         is_valid &= row_exists(view, &name.index_key(&kid))?;
@@ -26,7 +27,8 @@ pub(crate) fn record(
 
 /// Checks that an index row leads to a record that is encrypted under its key.
 pub(crate) fn index(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Result<(), Unchecked> {
-    let (kid, name) = (Kid(part(key, 0)?), RecordName::from_index_key(key)?);
+    let kid = Kid(part(key, 0)?);
+    let name = RecordName::from_index_key(key)?;
     let row = related_row(view, &name.key(), StoredRecord::decode)?;
     pass.expect(
         row.is_some_and(|row| row.sealed.refs.contains(kid)),

@@ -170,7 +170,8 @@ impl RecordName {
         if d.u8()? != table::RECORD {
             return Err(DecodeError::Range);
         }
-        let (collection, owner) = (Collection::from_tag(d.u8()?)?, Kid(d.array()?));
+        let collection = Collection::from_tag(d.u8()?)?;
+        let owner = Kid(d.array()?);
         match d.rest() {
             id if id.len() <= limits::RECORD_ID_BYTES_MAX => Ok(Self::new(collection, owner, id)),
             _ => Err(DecodeError::Range),

@@ -296,7 +296,8 @@ mod tests {
     #[test]
     fn sub_accounts_count_keys_separately_and_share_the_limit() {
         let arena = KeyArena::new(Locking::BestEffort, 3).expect("memory");
-        let (one, other) = (arena.sub_account(), arena.sub_account());
+        let one = arena.sub_account();
+        let other = arena.sub_account();
         let held = [
             one.store(&key(1)).expect("the arena has capacity"),
             one.store(&key(2)).expect("the arena has capacity"),

@@ -78,7 +78,8 @@ mod tests {
     fn whole_buffer_is_wiped_in_place() {
         let mut secret = SecretBytes::new(vec![0xd7; 100]);
         secret.truncate(9);
-        let (address, capacity) = (secret.0.as_ptr(), secret.0.capacity());
+        let address = secret.0.as_ptr();
+        let capacity = secret.0.capacity();
         wipe(&mut secret.0);
         assert_eq!((secret.0.as_ptr(), secret.0.len()), (address, capacity));
         assert!(capacity >= 100 && secret.0.iter().all(|byte| *byte == 0));

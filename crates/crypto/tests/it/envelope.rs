@@ -70,7 +70,8 @@ fn frozen_rng_repeats_a_nonce_only_for_the_same_content_and_aad() {
             assert_eq!(seen.insert(envelope[2..26].to_vec(), (content, message)), None);
         }
     }
-    let (one, two) = (sealed_frozen(b"same"), sealed_frozen(b"same"));
+    let one = sealed_frozen(b"same");
+    let two = sealed_frozen(b"same");
     assert_eq!(one, two);
     assert_ne!(sealed_frozen(b"same")[2..26], sealed_frozen(b"samf")[2..26]);
 }
@@ -241,7 +242,8 @@ fn key_order_does_not_matter() {
 
 #[test]
 fn invalid_key_list_derives_no_key() {
-    let (secret, refs) = (key(1), refs());
+    let secret = key(1);
+    let refs = refs();
     assert!(ContentKey::derive(&arena(), &[]).is_err());
     assert!(ContentKey::derive(&arena(), &[(refs[0], &secret), (refs[0], &secret)]).is_err());
 }

@@ -73,7 +73,8 @@ fn open_meta(sealed: &[u8]) -> Result<(), OpenError> {
 
 #[test]
 fn e17_a_tree_row_opens_only_at_its_address_and_under_its_key() {
-    let (sealed, tag) = (row(), keys().tag(&name()));
+    let sealed = row();
+    let tag = keys().tag(&name());
     assert!(open_row(&sealed).is_ok());
     let other_page = PageId {
         index: leaf().index ^ 1,
@@ -105,7 +106,8 @@ fn e17_a_tree_row_opens_only_at_its_address_and_under_its_key() {
     }
     // Two rows of one page, swapped.
     let second = LeafName::Key(Kid([6; 16]));
-    let (content, second) = (secret(b"another record"), keys().tag(&second));
+    let content = secret(b"another record");
+    let second = keys().tag(&second);
     let other = keys().seal_row(REALM, leaf(), second, HEADER, &content, &mut Seeded::new(6));
     let other = other.expect("seals");
     assert!(keys().open_row(REALM, leaf(), second, &sealed).is_err());
@@ -114,7 +116,8 @@ fn e17_a_tree_row_opens_only_at_its_address_and_under_its_key() {
 
 #[test]
 fn e17_a_page_opens_only_at_its_address_and_under_its_key() {
-    let (sealed, top) = (page(), PageId::top(Tree::Key));
+    let sealed = page();
+    let top = PageId::top(Tree::Key);
     assert!(open_page(&sealed).is_ok() && open_meta(&meta()).is_ok());
     for page in [PageId::top(Tree::Index), top.child(0), top.child(1), PageId::META] {
         assert!(keys().open_page(REALM, page, &sealed).is_err(), "{page:?}");

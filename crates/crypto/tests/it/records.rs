@@ -44,7 +44,9 @@ fn assert_round_trip(context: &impl Context) {
 
 #[test]
 fn longest_aad_of_each_kind_fits() {
-    let (realm, conversation, day) = (RECORD.realm, ConversationId([2; 16]), Day(1));
+    let realm = RECORD.realm;
+    let conversation = ConversationId([2; 16]);
+    let day = Day(1);
     let message = MessageAad {
         realm,
         conversation,

@@ -23,7 +23,8 @@ fn the_check_detects_a_printed_secret() {
 
 #[test]
 fn debug_hides_keys_records_and_names() {
-    let (arena, secret_key) = (arena(), key(BYTE));
+    let arena = arena();
+    let secret_key = key(BYTE);
     let content_key =
         eunoe_crypto::ContentKey::derive(&arena, &[(refs()[0], &secret_key), (refs()[2], &secret_key)]);
     let record = KeyRecord {

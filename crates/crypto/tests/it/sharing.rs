@@ -49,12 +49,14 @@ fn e28_too_few_shares_are_uniform_and_independent_of_the_root() {
     const ROOTS: usize = 2_000;
     let sharing = Sharing::new(3, 2).expect("valid sharing parameters");
     let arena = arena();
-    let (mut of_key, mut xor_root) = ([0u32; 256], [0u32; 256]);
+    let mut of_key = [0u32; 256];
+    let mut xor_root = [0u32; 256];
     for _ in 0..ROOTS {
         let dealt = sharing.deal(&arena, &mut OsEntropy).expect("deals");
         let share = dealt.share(0).expect("a holder").encode();
         let root = dealt.root().encode();
-        let (share, root) = (&share.expose()[5..], &root.expose()[2..]);
+        let share = &share.expose()[5..];
+        let root = &root.expose()[2..];
         for (byte, of_root) in share[..32].iter().zip(root) {
             of_key[usize::from(*byte)] += 1;
             xor_root[usize::from(byte ^ of_root)] += 1;

@@ -253,7 +253,8 @@ fn commitments_are_sha_256_as_published() {
 #[test]
 fn requester_macs_and_erasure_ids_are_keyed_by_the_blind() {
     let of = |blind| RequesterKey::derive(&key(blind));
-    let (one, other) = (ErasureId([1; 16]), ErasureId([2; 16]));
+    let one = ErasureId([1; 16]);
+    let other = ErasureId([2; 16]);
     let mac = |blind, erasure, name: &[u8]| of(blind).requester(erasure, name).0;
     assert_eq!(mac(1, &one, b"anna"), mac(1, &one, b"anna"));
     assert_ne!(mac(1, &one, b"anna"), mac(1, &one, b"bert"));

@@ -58,9 +58,11 @@ impl World {
     /// Adds a subject with all related keys, under a new or a reused name.
     fn join(&mut self) {
         let keys = self.keyring.unsealed().expect("unsealed");
-        let (number, name) = (self.below(2), self.below(12));
+        let number = self.below(2);
+        let name = self.below(12);
         let id = Self::tenant_name(number);
-        let (cluster, entropy) = (&mut self.cluster, &mut self.entropy);
+        let cluster = &mut self.cluster;
+        let entropy = &mut self.entropy;
         let known = keys.tenant(&cluster.rows, &id).expect("the lookup succeeds");
         let tenant = match known.filter(|tenant| !keys.is_fenced(&tenant.key().kid())) {
             Some(tenant) => tenant.key().kid(),
@@ -163,7 +165,8 @@ impl World {
 
 #[test]
 fn e25_newest_root_never_reaches_an_erased_key() {
-    let (mut erased, mut alive) = (0, 0);
+    let mut erased = 0;
+    let mut alive = 0;
     for seed in 0..24 {
         let mut world = World::new(seed);
         world.join();
@@ -208,7 +211,8 @@ fn e25_old_root_reaches_erased_keys_so_it_must_be_destroyed() {
 fn one_to_erase() -> (World, Kid) {
     let mut world = World::new(7);
     let keys = world.keyring.unsealed().expect("unsealed");
-    let (cluster, entropy) = (&mut world.cluster, &mut world.entropy);
+    let cluster = &mut world.cluster;
+    let entropy = &mut world.entropy;
     let tenant = new_tenant(cluster, &keys, &tenant_id(), entropy);
     let people: Vec<Kid> = (0..12)
         .map(|number| {

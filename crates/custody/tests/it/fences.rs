@@ -186,7 +186,8 @@ fn name_with_all_slots_fenced_waits_for_a_rekey() {
     for _ in 1..limits::NAME_SLOTS_MAX {
         world.cluster.erase(world.tenant, kids[kids.len() - 1]);
         world.keyring.reconcile(&world.cluster.rows).expect("reads");
-        let (keys, of) = (world.keys(), tenant_id());
+        let keys = world.keys();
+        let of = tenant_id();
         kids.push(new_subject(
             &mut world.cluster,
             &keys,
@@ -252,7 +253,8 @@ fn key_prepared_before_a_rekey_cannot_duplicate_its_name() {
 fn erasure_fences_all_conversations_across_several_commands() {
     let mut world = SmallRealm::new();
     let keys = world.keys();
-    let (person, other) = (world.people[0], world.message(1));
+    let person = world.people[0];
+    let other = world.message(1);
     let mut chats = vec![world.chats[0]];
     for _ in 0..600 {
         let chat = new_conversation(

@@ -218,7 +218,8 @@ fn two_creations_under_one_name_give_one_key() {
             .expect("prepares")
             .expect("the name is free")
     };
-    let (first, late) = (prepare(4), prepare(5));
+    let first = prepare(4);
+    let late = prepare(5);
     assert_ne!(late.kid, first.kid);
     assert_eq!(cluster.create(&first), KeyOutcome::Created);
     assert_eq!(cluster.create(&late), KeyOutcome::Exists);

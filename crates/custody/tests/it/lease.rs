@@ -255,10 +255,8 @@ fn sealed_keyring_drops_the_root_of_a_superseded_attempt() {
 #[test]
 fn retired_keyring_rejects_roots_and_empties_when_work_ends() {
     let world = SmallRealm::new();
-    let (held_keys, in_flight) = (
-        world.keys(),
-        world.keyring.expect_root(0).expect("the root is accepted"),
-    );
+    let held_keys = world.keys();
+    let in_flight = world.keyring.expect_root(0).expect("the root is accepted");
     world.keyring.retire();
     assert!(matches!(
         world.keyring.expect_root(7),

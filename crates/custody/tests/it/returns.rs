@@ -90,7 +90,8 @@ fn large_tenant_is_reinstated_in_batches() {
     let keys = world.keys();
     let mut chats = Vec::new();
     for _ in 0..600 {
-        let (of, person) = (tenant_id(), Some(world.people[0]));
+        let of = tenant_id();
+        let person = Some(world.people[0]);
         chats.push(new_conversation(
             &mut world.cluster,
             &keys,
@@ -126,7 +127,8 @@ fn reused_name_resolves_to_the_reinstated_key_and_lists_both() {
     let old = world.people[0];
     let erasure = world.cluster.erase(world.tenant, old);
     world.reconcile();
-    let (keys, of) = (world.keys(), tenant_id());
+    let keys = world.keys();
+    let of = tenant_id();
     let new = new_subject(&mut world.cluster, &keys, &of, "visitor/1", &mut world.entropy);
     let held = tenant(&world.cluster, &keys, &of);
     assert_eq!(

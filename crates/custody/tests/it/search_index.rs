@@ -20,7 +20,8 @@ fn add(index: &SearchIndex, tenant: Kid, (owner, key): (Kid, Kid), address: &str
             .expect("reads");
     }
     index.note_attributes(Some(tenant), owner);
-    let (mut table, mut contents) = (table.write(), index.contents());
+    let mut table = table.write();
+    let mut contents = index.contents();
     contents.add_keys([tenant, owner, key]);
     contents.add_value(address);
     let pending = table.pending(ShardRange::ALL).expect("the person is noted");
@@ -39,7 +40,8 @@ fn current(cluster: &Cluster) -> EpochRow {
 
 #[test]
 fn no_epoch_is_attested_before_the_index_has_wiped_what_derives_from_its_erased_keys() {
-    let ((mut cluster, root), entropy) = (Cluster::bootstrap(1), &mut Seeded(2));
+    let (mut cluster, root) = Cluster::bootstrap(1);
+    let entropy = &mut Seeded(2);
     let keyring = keyring(&cluster, &root);
     let keys = keyring.unsealed().unwrap();
     let tenant = new_tenant(&mut cluster, &keys, &tenant_id(), entropy);
@@ -49,10 +51,8 @@ fn no_epoch_is_attested_before_the_index_has_wiped_what_derives_from_its_erased_
     add(index, tenant, (anna, anna), "anna@example.com");
     add(index, tenant, (bert, anna), "bert@example.com");
     add(index, tenant, (carl, carl), "carl@example.com");
-    let (table, digest) = (
-        index.table(tenant, Kind::People).unwrap(),
-        index.digest(b"a query"),
-    );
+    let table = index.table(tenant, Kind::People).unwrap();
+    let digest = index.digest(b"a query");
     drop(keys);
     let remembered = || {
         let of = |name| {
@@ -84,7 +84,8 @@ fn no_epoch_is_attested_before_the_index_has_wiped_what_derives_from_its_erased_
     assert_eq!(keyring.with_search_index(SearchIndex::bytes), Some(0));
     drop(locked);
 
-    let (keys, empty) = (keyring.unsealed().unwrap(), Table::default().bytes());
+    let keys = keyring.unsealed().unwrap();
+    let empty = Table::default().bytes();
     keyring.seal();
     assert!(!keyring.is_wiped() && table.read().bytes() > empty);
     drop(keys);

@@ -5,7 +5,8 @@ use eunoe_core::control::Command;
 
 #[test]
 fn genesis_prepared_twice_differs_in_root_and_in_every_page() {
-    let (one, two) = (genesis(1), genesis(2));
+    let one = genesis(1);
+    let two = genesis(2);
     assert_ne!(one.dealt.root().commitment(), two.dealt.root().commitment());
     assert_ne!(
         one.dealt.root().encode().expose(),
@@ -20,7 +21,8 @@ fn genesis_prepared_twice_differs_in_root_and_in_every_page() {
         }
         sealed
     };
-    let (one, two) = (pages(&one.commands), pages(&two.commands));
+    let one = pages(&one.commands);
+    let two = pages(&two.commands);
     // The locator page, and for each tree of two levels a top page and its 32 children.
     assert_eq!((one.len(), two.len()), (1 + 2 * 33, 1 + 2 * 33));
     assert!(

@@ -182,7 +182,8 @@ fn lost_row_is_detected() {
 fn retained_row_of_an_erased_key_is_detected_in_both_trees() {
     for tree in [Tree::Key, Tree::Index] {
         let result = verify_tampered(|world, staged| {
-            let (old, page) = (world.old(), world.replaced(tree));
+            let old = world.old();
+            let page = world.replaced(tree);
             let keys = PageKeys::derive(&old.key(page));
             let rows = control::leaf_rows(old.rows, (tree.tag(), page.index, 0), None, 99).expect("reads");
             let mut rows = rows.into_iter().map(|(tag, sealed)| {

@@ -25,11 +25,9 @@ pub(crate) struct RoundTrips {
 impl RoundTrips {
     pub(super) fn read(leaf: &Object<'_>) -> Result<Self, JsonError> {
         leaf.expect_only(&["data", "micros", "node", "peers", "sig", "t", "time"])?;
-        let (peers, micros, data) = (
-            leaf.numbers("peers")?,
-            leaf.numbers("micros")?,
-            leaf.numbers("data")?,
-        );
+        let peers = leaf.numbers("peers")?;
+        let micros = leaf.numbers("micros")?;
+        let data = leaf.numbers("data")?;
         for (name, numbers) in [("micros", &micros), ("data", &data)] {
             if peers.len() != numbers.len() {
                 return Err(type_error(name, "a number for each of the peers"));

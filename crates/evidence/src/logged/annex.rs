@@ -72,7 +72,8 @@ impl Annex {
 
 impl AnnexRecipient {
     fn to_json(&self) -> String {
-        let (name, state) = (text::encode(&self.name), self.delivery.name());
+        let name = text::encode(&self.name);
+        let state = self.delivery.name();
         let (field, value, time) = match &self.delivery {
             Delivery::Pending => return format!(r#"{{"name":"{name}","state":"{state}"}}"#),
             Delivery::Acknowledged { by, time_ms } => ("by", text::encode(by), time_ms),

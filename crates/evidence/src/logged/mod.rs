@@ -102,7 +102,8 @@ impl<S: LoggedStatement> Logged<S> {
 
 impl<S: LoggedStatement> fmt::Display for Logged<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (format, statement) = (S::FORMAT, self.statement.to_json());
+        let format = S::FORMAT;
+        let statement = self.statement.to_json();
         let proof = encode_base64(self.proof.to_string().as_bytes());
         write!(
             f,

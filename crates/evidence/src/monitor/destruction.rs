@@ -375,11 +375,13 @@ impl DestructionStatus {
     /// Reports a summary that claims more destruction than the entries support.
     pub(super) fn check_summary(&self, destroyed_before: u64, full_before: u64) -> Vec<Problem> {
         let mut problems = Vec::new();
-        let (stated, shown) = (destroyed_before, self.destroyed_before());
+        let stated = destroyed_before;
+        let shown = self.destroyed_before();
         if stated > shown {
             problems.push(Problem::EarlyDestroyed { said: stated, shown });
         }
-        let (stated, shown) = (full_before, self.full_before());
+        let stated = full_before;
+        let shown = self.full_before();
         if stated > shown {
             problems.push(Problem::EarlyFull { said: stated, shown });
         }

@@ -349,7 +349,8 @@ impl Entries {
     /// P6: returns the nodes of a purge summary that covers the key, if each of them attested its purge
     /// beforehand. A restore resets this, because it may bring back purged ciphertext.
     fn purged(&self, erased: &ErasedKey<'_>) -> BTreeSet<u64> {
-        let (mut clean_nodes, mut purged) = (BTreeSet::new(), BTreeSet::new());
+        let mut clean_nodes = BTreeSet::new();
+        let mut purged = BTreeSet::new();
         for (_, leaf) in self.0.iter().filter(|(at, _)| *at > erased.switched) {
             match leaf {
                 Leaf::FilesClean { node, settled, .. } if *settled >= erased.dead => {

@@ -116,7 +116,9 @@ fn facts(receipt: &Object<'_>) -> Result<ReceiptFacts, ReceiptError> {
         return Err(ReceiptError::Field("next_epoch"));
     }
     let named = |name: &'static str| receipt.text(name).map(|text| (name, text));
-    let (kind, grade, strength) = (named("kind")?, named("grade")?, named("strength")?);
+    let kind = named("kind")?;
+    let grade = named("grade")?;
+    let strength = named("strength")?;
     Ok(ReceiptFacts {
         request: receipt.array("request")?,
         kind: Kind::from_name(kind.1).ok_or(ReceiptError::Field(kind.0))?,

@@ -200,7 +200,8 @@ impl Residency {
             })?;
         }
         if residency.placement.is_empty() {
-            let (place, error) = (0, Contradiction::Policy);
+            let place = 0;
+            let error = Contradiction::Policy;
             return Err(ResidencyError::Contradiction { place, error });
         }
         Ok(residency)
@@ -265,7 +266,8 @@ impl Residency {
         match role {
             "distance-limit" => {
                 entry.expect_only(&["km", "t", "time"])?;
-                let (km, time) = (entry.number("km")?, entry.number("time")?);
+                let km = entry.number("km")?;
+                let time = entry.number("time")?;
                 self.distance_limit = (km > 0).then_some((km, time));
             }
             "sink" => {
@@ -290,7 +292,8 @@ impl Residency {
                 self.restored += 1;
             }
             _ => {
-                let (name, wanted) = ("t".to_owned(), "a residency entry type");
+                let name = "t".to_owned();
+                let wanted = "a residency entry type";
                 return Err(JsonError::Type { name, wanted }.into());
             }
         }
@@ -358,7 +361,8 @@ impl Residency {
             from_ms: entry.number("time")?,
             until: None,
         };
-        let (id, node) = (entry.number("node")?, self.admitted(entry)?);
+        let id = entry.number("node")?;
+        let node = self.admitted(entry)?;
         if node.is_suspended() {
             return Err(Contradiction::Suspension(id).into());
         }
@@ -370,7 +374,8 @@ impl Residency {
     fn readmit(&mut self, entry: &Object<'_>) -> Result<(), EntryError> {
         entry.expect_only(&["evidence", "node", "t", "time"])?;
         let until = (entry.number("time")?, entry.array("evidence")?);
-        let (id, node) = (entry.number("node")?, self.admitted(entry)?);
+        let id = entry.number("node")?;
+        let node = self.admitted(entry)?;
         match node.suspensions.last_mut() {
             Some(last) if last.until.is_none() => {
                 last.until = Some(until);

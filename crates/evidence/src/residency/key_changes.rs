@@ -23,8 +23,10 @@ pub struct KeyChange {
 impl Residency {
     pub(super) fn announce_key(&mut self, entry: &Object<'_>) -> Result<(), EntryError> {
         entry.expect_only(&["judges", "node", "spki_sha256", "t", "time"])?;
-        let (id, approvers) = (entry.number("node")?, entry.number("judges")?);
-        let (spki_sha256, announced_ms) = (entry.array("spki_sha256")?, entry.number("time")?);
+        let id = entry.number("node")?;
+        let approvers = entry.number("judges")?;
+        let spki_sha256 = entry.array("spki_sha256")?;
+        let announced_ms = entry.number("time")?;
         let site = self.admitted(entry)?.site.clone();
         let verdicts = self.consume_approvals(id, (&site, spki_sha256, announced_ms), Some(approvers))?;
         let node = self.admitted(entry)?;
@@ -40,7 +42,8 @@ impl Residency {
 
     pub(super) fn change_key(&mut self, entry: &Object<'_>) -> Result<(), EntryError> {
         entry.expect_only(&["node", "spki_sha256", "t", "time"])?;
-        let (id, key) = (entry.number("node")?, entry.array("spki_sha256")?);
+        let id = entry.number("node")?;
+        let key = entry.array("spki_sha256")?;
         let node = self.admitted(entry)?;
         let last = node.key_changes.last_mut();
         let pending = last.filter(|last| last.used_ms.is_none() && last.spki_sha256 == key);

@@ -309,7 +309,8 @@ fn read_reads(summary: &Object<'_>) -> Result<BTreeMap<String, u64>, ResidencyEr
     if summary.get("readers").is_none() && summary.get("reads").is_none() {
         return Ok(BTreeMap::new());
     }
-    let (countries, counts) = (summary.text("readers")?, summary.numbers("reads")?);
+    let countries = summary.text("readers")?;
+    let counts = summary.numbers("reads")?;
     let countries: Vec<String> = countries.split(' ').map(str::to_owned).collect();
     if countries.len() != counts.len() {
         return Err(ResidencyError::Field("summary"));

@@ -166,10 +166,8 @@ impl fmt::Display for TileId {
 pub fn tiles_between(old: u64, new: u64) -> impl Iterator<Item = TileId> {
     let levels = (0..=TILE_LEVEL_MAX).map(|level| TileKind::Hashes { level });
     levels.chain([TileKind::Entries]).flat_map(move |kind| {
-        let (old, new) = (
-            old >> shift(kind.level()),
-            new.min(SIZE_MAX) >> shift(kind.level()),
-        );
+        let old = old >> shift(kind.level());
+        let new = new.min(SIZE_MAX) >> shift(kind.level());
         let first = old / u64::from(TILE_WIDTH);
         let end = if new > old {
             new.div_ceil(TILE_WIDTH.into())

@@ -15,7 +15,8 @@ const ADMITTED: u64 = 4;
 
 /// Builds an approval of node 4's certificate in the name of `approver`, signed with the key of `signer`.
 fn approval_signed_by(signer: u64, approver: u64, (key, site, time): (u8, &str, u64)) -> String {
-    let (certificate, spki) = (base64(&[0xce; 32]), base64(&[key; 32]));
+    let certificate = base64(&[0xce; 32]);
+    let spki = base64(&[key; 32]);
     let head = format!(r#"{{"candidate":4,"certificate":"{certificate}","node":{approver},"#);
     let tail =
         format!(r#""site":"{site}","spki_sha256":"{spki}","t":"eunoe/node-judged@v1","time":{time}}}"#);
@@ -106,7 +107,8 @@ fn too_few_approvals_fail_the_report() {
 fn approval_must_be_signed_by_its_node() {
     let forged = approval_signed_by(1, 2, (4, SITE, ADMITTED));
     let error = refusal(vec![approval(1), forged.clone(), admitted_of(3, 4)]);
-    let (node, signature) = (2, AttestationError::Signature);
+    let node = 2;
+    let signature = AttestationError::Signature;
     assert_eq!(
         error,
         ResidencyError::Word {

@@ -35,7 +35,8 @@ fn verdict_of(cosigners: &[&str]) -> Result<Agreement, Refused> {
 
 #[test]
 fn every_bit_of_a_checkpoint_counts() {
-    let (policy, text) = (policy(), signed().to_string());
+    let policy = policy();
+    let text = signed().to_string();
     for (bit, flipped) in flips(text.as_bytes()) {
         let verdict = SignedCheckpoint::parse(&flipped).map(|flipped| policy.verify(&flipped));
         // With two of three nodes and the only witness, no cosignature is redundant.
@@ -52,7 +53,8 @@ fn tolerated_bit_flips_only_affect_lines_of_unknown_keys() {
     redundant
         .add(unknown.cosign(&checkpoint(SIZE), TIME_S).unwrap())
         .unwrap();
-    let (policy, text) = (policy(), redundant.to_string());
+    let policy = policy();
+    let text = redundant.to_string();
     let whole = policy.verify(&redundant).unwrap();
     let unknown_line = text.find("\u{2014} unknown").unwrap();
     let nodes = ["n1", "n2", "n3"];
@@ -89,7 +91,9 @@ fn tolerated_bit_flips_only_affect_lines_of_unknown_keys() {
 
 #[test]
 fn every_bit_of_a_proof_counts() {
-    let (policy, text, leaf) = (policy(), proof().to_string(), leaf(INDEX));
+    let policy = policy();
+    let text = proof().to_string();
+    let leaf = leaf(INDEX);
     assert!(proof().verify(&policy, &leaf).is_ok());
     for (bit, flipped) in flips(text.as_bytes()) {
         let verdict = Proof::parse(&flipped).map(|flipped| flipped.verify(&policy, &leaf));
@@ -99,7 +103,8 @@ fn every_bit_of_a_proof_counts() {
 
 #[test]
 fn every_bit_of_a_leaf_counts() {
-    let (policy, proof) = (policy(), proof());
+    let policy = policy();
+    let proof = proof();
     for (bit, flipped) in flips(&leaf(INDEX)) {
         let verdict = proof.verify(&policy, &flipped);
         assert!(matches!(verdict, Err(Unproved::Inclusion(_))), "bit {bit}");
@@ -112,7 +117,8 @@ fn every_bit_of_a_leaf_counts() {
 
 #[test]
 fn every_bit_of_a_policy_counts() {
-    let (policy, text) = (policy(), policy_text());
+    let policy = policy();
+    let text = policy_text();
     // The newline belongs to the comment, because without it the next line becomes part of the comment.
     let comment = 0..=text.find('\n').unwrap();
     for (bit, flipped) in flips(text.as_bytes()) {

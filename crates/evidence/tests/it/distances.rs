@@ -40,7 +40,8 @@ fn report(
     summarised: &[String],
     measured: &[String],
 ) -> Result<ResidencyReport, ResidencyError> {
-    let (count, entries_root) = (entries.len(), base64(&root(entries)));
+    let count = entries.len();
+    let entries_root = base64(&root(entries));
     let measured_field = match summarised {
         [] => String::new(),
         _ => format!(r#""measured":"{}","#, base64(&root(summarised))),
@@ -91,7 +92,8 @@ fn r4_relay_with_the_key_but_no_data_proves_only_the_key() {
         let relayed = residency.distances[1];
         assert_eq!(relayed.within_km, 1_350);
         assert_eq!(relayed.data.map(|data| data.within_km), within_km);
-        let (node, km) = (3, 1_500);
+        let node = 3;
+        let km = 1_500;
         assert_eq!(
             residency.require_within(km),
             Err(NotShown::DataTooFar { node, km })
@@ -110,7 +112,9 @@ fn distant_pairs_do_not_satisfy_the_distance_limit() {
         measurements.push(answered(4, &[(3, 400)]));
         verified(&entries, &measurements).require_within(km)
     };
-    let (one, other, km) = (1, 3, 60);
+    let one = 1;
+    let other = 3;
+    let km = 60;
     assert_eq!(within(km, &[(2, 400)]), Err(NotShown::Apart { one, other, km }));
     let far = [(2, 400), (3, 9_000)];
     assert_eq!(within(km, &far), Err(NotShown::Apart { one, other, km }));
@@ -161,7 +165,8 @@ fn suspended_node_is_excluded_from_the_distance_check() {
 
 #[test]
 fn measurements_must_be_signed_and_complete() {
-    let (entries, all) = (entries(), near_and_far(3_000));
+    let entries = entries();
+    let all = near_and_far(3_000);
     let mut reversed = all.clone();
     reversed.reverse();
     for other in [&all[..1], &all[1..], &reversed[..], &all[..0]] {
@@ -173,9 +178,11 @@ fn measurements_must_be_signed_and_complete() {
         report(&entries, &measurements, &measurements).unwrap_err()
     };
     let forged = error_for(answered_by(&attest_key(2), 1, &[(3, 1)]));
-    let (node, error) = (1, AttestationError::Signature);
+    let node = 1;
+    let error = AttestationError::Signature;
     assert_eq!(forged, ResidencyError::Word { node, error });
-    let (node, error) = (4, AttestationError::NoKey);
+    let node = 4;
+    let error = AttestationError::NoKey;
     assert_eq!(
         error_for(answered(4, &[(3, 1)])),
         ResidencyError::Word { node, error }
@@ -187,13 +194,12 @@ fn measurements_must_be_signed_and_complete() {
 
 #[test]
 fn every_bit_of_a_measurement_counts() {
-    let (entries, measurements) = (entries(), near_and_far(3_000));
-    let (policy, text) = (
-        policy(),
-        report(&entries, &measurements, &measurements)
-            .unwrap()
-            .to_string(),
-    );
+    let entries = entries();
+    let measurements = near_and_far(3_000);
+    let policy = policy();
+    let text = report(&entries, &measurements, &measurements)
+        .unwrap()
+        .to_string();
     let start = text.find(r#""measured""#).unwrap();
     let end = text.find(r#""origin""#).unwrap();
     for bit in start * 8..end * 8 {

@@ -156,10 +156,8 @@ pub(crate) fn rolled_back(node: u64, epoch: u64) -> String {
 
 /// Builds the entry in which the log key from seed `before` names the key from seed `next`.
 pub(crate) fn next_log_key(epoch: u64, before: u8, next: u8) -> String {
-    let (before, next) = (
-        SigningKey::from_bytes(&[before; 32]),
-        SigningKey::from_bytes(&[next; 32]),
-    );
+    let before = SigningKey::from_bytes(&[before; 32]);
+    let next = SigningKey::from_bytes(&[next; 32]);
     let head = format!(
         r#"{{"epoch":{epoch},"key":"{}","#,
         base64(next.verifying_key().as_bytes())
@@ -185,7 +183,9 @@ pub(crate) fn measured_by(key: &SigningKey, node: u64, answers: &[(u64, u64, u64
         let numbers: Vec<String> = answers.iter().map(|answer| of(answer).to_string()).collect();
         numbers.join(",")
     };
-    let (peers, micros, data) = (list(|one| one.0), list(|one| one.1), list(|one| one.2));
+    let peers = list(|one| one.0);
+    let micros = list(|one| one.1);
+    let data = list(|one| one.2);
     let head = format!(r#"{{"data":[{data}],"micros":[{micros}],"node":{node},"peers":[{peers}],"#);
     let tail = r#""t":"eunoe/round-trips@v1","time":55}"#;
     signed(key, "round-trips", &head, tail)
@@ -251,7 +251,8 @@ impl LogFixture {
     /// only serves.
     pub(crate) fn until_switch() -> Self {
         let mut fixture = Self(Vec::new());
-        let (log, realm) = (base64(log_key().verifier().public_key()), base64(&REALM));
+        let log = base64(log_key().verifier().public_key());
+        let realm = base64(&REALM);
         let root = root_commit(0);
         fixture.add("genesis", format!(r#"{{"attempt":1,"epoch":0,"holders":[1,2,3],"log_key":"{log}","realm":"{realm}","root_commit":"{root}","t":"eunoe/genesis@v1","threshold":2}}"#));
         for node in 1..=4 {
@@ -269,7 +270,8 @@ impl LogFixture {
         for node in 1..=4 {
             fixture.add(&format!("old{node}"), granted(0, node));
         }
-        let (c, request) = (commit(), base64(&REQUEST));
+        let c = commit();
+        let request = base64(&REQUEST);
         let nonce = base64(&sha256(&[b"eunoe/requester-nonce/v1\0", &REQUEST, &NONCE]));
         fixture.add("created", created(&c, 0));
         fixture.add("fenced", format!(r#"{{"c":"{}","index":14,"kind":1,"nonce":"{nonce}","reason":2,"request":"{request}","t":"eunoe/erase-fenced@v1"}}"#, base64(&c)));
@@ -402,7 +404,8 @@ pub(crate) fn receipt_of(status: &str, grade: &str, entries: &[(Vec<u8>, Proof)]
         let text = String::from_utf8(leaf.clone()).unwrap();
         let role = text.split("\"t\":\"eunoe/").nth(1).unwrap();
         let role = role.split('@').next().unwrap();
-        let (leaf, proof) = (base64(leaf), base64(proof.to_string().as_bytes()));
+        let leaf = base64(leaf);
+        let proof = base64(proof.to_string().as_bytes());
         format!(r#"{{"entry":"{leaf}","proof":"{proof}","role":"{role}"}}"#)
     };
     let entries: Vec<String> = entries.iter().map(entry).collect();

@@ -29,7 +29,8 @@ fn trusts(fixture: &LogFixture, seed: u8) -> Result<(), Refused> {
 
 #[test]
 fn only_the_current_successor_of_a_trusted_key_is_accepted() {
-    let (first, last) = (LogFixture::until_switch(), changed_twice());
+    let first = LogFixture::until_switch();
+    let last = changed_twice();
     let second = first.clone().and(next_log_key(1, 1, 21));
     for (fixture, signing) in [(first, 1), (second, 21), (last, 22)] {
         for seed in [1, 21, 22, 23] {

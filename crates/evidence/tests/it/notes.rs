@@ -152,7 +152,8 @@ fn malformed_notes_are_rejected() {
 #[test]
 fn only_signatures_of_known_keys_count() {
     let signed = signed();
-    let (log, node) = (log_key().verifier().clone(), cosigner("n1").verifier().clone());
+    let log = log_key().verifier().clone();
+    let node = cosigner("n1").verifier().clone();
     assert_eq!(signed.verify(&[]), Err(UntrustedNote::Unsigned));
     assert_eq!(
         signed.verify(&[cosigner("n2").verifier().clone()]),
@@ -258,7 +259,8 @@ fn malformed_checkpoints_are_rejected() {
 
 #[test]
 fn consistency_between_checkpoints_is_verified() {
-    let (old, new) = (checkpoint(OLD_SIZE), checkpoint(SIZE));
+    let old = checkpoint(OLD_SIZE);
+    let new = checkpoint(SIZE);
     verify_consistency(&old, &new, &consistency()).unwrap();
     verify_consistency(&checkpoint(0), &new, &[]).unwrap();
     verify_consistency(&new, &new, &[]).unwrap();

@@ -59,7 +59,8 @@ fn witness_is_required_in_addition_to_the_nodes() {
 
 #[test]
 fn verify_exactly_rejects_unknown_signers() {
-    let (policy, name) = (policy(), name("unknown.example"));
+    let policy = policy();
+    let name = name("unknown.example");
     let mut signed = signed_by(&checkpoint(SIZE), &COSIGNERS);
     assert_eq!(policy.verify_exactly(&signed), policy.verify(&signed));
     let unknown = Cosigner::from_seed(name.clone(), &[9; 32]).unwrap();
@@ -168,10 +169,8 @@ fn names_are_defined_once_and_before_they_are_used() {
 
 #[test]
 fn keys_have_one_role() {
-    let (log, node) = (
-        log_key().verifier().to_string(),
-        cosigner("n1").verifier().to_string(),
-    );
+    let log = log_key().verifier().to_string();
+    let node = cosigner("n1").verifier().to_string();
     added(&format!("log {log}\n"), 11, PolicyLineError::KeyTwice);
     added(&format!("witness n4 {node}\n"), 11, PolicyLineError::KeyTwice);
     added(&format!("witness n4 {log}\n"), 11, PolicyLineError::KeyType);

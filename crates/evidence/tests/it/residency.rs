@@ -54,7 +54,8 @@ fn log(entries: &[String], summarised: &[String]) -> LogFixture {
 
 /// Like `log`, with the given summary time.
 fn log_until(entries: &[String], summarised: &[String], time: u64) -> LogFixture {
-    let (count, root) = (summarised.len(), base64(&root(summarised)));
+    let count = summarised.len();
+    let root = base64(&root(summarised));
     let summary = format!(r#"{{"count":{count},"root":"{root}","t":"eunoe/residency@v1","time":{time}}}"#);
     log_with(entries, summary)
 }
@@ -111,7 +112,8 @@ fn report_lists_node_locations_and_suspensions() {
     let report = report(&entries()).unwrap();
     let residency = shown(&report);
     assert_eq!((&*residency.placement, residency.until_ms), ("EU27", 60));
-    let (stays, left) = (&residency.nodes[&1], &residency.nodes[&2]);
+    let stays = &residency.nodes[&1];
+    let left = &residency.nodes[&2];
     assert_eq!((&*stays.site, stays.admitted_ms), ("de/fra/fra1", 1));
     assert!(!stays.is_removed && !stays.is_suspended());
     assert_eq!(
@@ -138,7 +140,8 @@ fn report_lists_transfer_instruments_and_read_counts() {
         r#"{{"country":"US","evidence":"{evidence}","instrument":"scc","t":"eunoe/transfer@v1","time":55}}"#
     ));
     let summary = |reads: &str| {
-        let (count, root) = (entries.len(), base64(&root(&entries)));
+        let count = entries.len();
+        let root = base64(&root(&entries));
         format!(r#"{{"count":{count},{reads}"root":"{root}","t":"eunoe/residency@v1","time":60}}"#)
     };
     let with = |reads: &str| assembled(&log_with(&entries, summary(reads)), &entries);
@@ -216,7 +219,8 @@ fn summary_time_after_the_cosignatures_is_rejected() {
 
 #[test]
 fn every_bit_of_a_report_counts() {
-    let (policy, text) = (policy(), report(&entries()).unwrap().to_string());
+    let policy = policy();
+    let text = report(&entries()).unwrap().to_string();
     for bit in 0..text.len() * 8 {
         let mut flipped = text.clone().into_bytes();
         flipped[bit / 8] ^= 1 << (bit % 8);

@@ -215,7 +215,8 @@ fn cosigner_key_is_rejected_as_a_log_key() {
 #[test]
 fn only_the_valid_line_of_a_response_is_added() {
     let new = checkpoint(SIZE);
-    let (right, other) = (cosigner("w"), cosigner("n1"));
+    let right = cosigner("w");
+    let other = cosigner("n1");
     let right_line = right.cosign(&new, TIME_S).unwrap();
     let wrong_line = right.cosign(&checkpoint(OLD_SIZE), TIME_S).unwrap();
     let other_line = other.cosign(&new, TIME_S).unwrap();

@@ -43,7 +43,8 @@ pub fn eunoed() -> PathBuf {
 ///
 /// If the offset file cannot be written.
 pub fn set_clocks_ahead(failpoints: &Path, days: u32) {
-    let (file, new) = (failpoints.join("days-ahead"), failpoints.join("days-ahead.new"));
+    let file = failpoints.join("days-ahead");
+    let new = failpoints.join("days-ahead.new");
     // Write atomically, because the nodes read the file continuously.
     fs::write(&new, days.to_string()).expect("write the clock offset file");
     fs::rename(&new, &file).expect("rename the clock offset file");
@@ -56,7 +57,8 @@ pub fn set_clocks_ahead(failpoints: &Path, days: u32) {
 ///
 /// If the file cannot be written.
 pub fn set_clock_error(failpoints: &Path, days: i64, processes: &[i32]) {
-    let (file, new) = (failpoints.join("clock-error"), failpoints.join("clock-error.new"));
+    let file = failpoints.join("clock-error");
+    let new = failpoints.join("clock-error.new");
     let processes: Vec<String> = processes.iter().map(i32::to_string).collect();
     fs::write(&new, format!("{days} {}", processes.join(" "))).expect("write the clock error file");
     fs::rename(&new, &file).expect("rename the clock error file");

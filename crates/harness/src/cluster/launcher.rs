@@ -9,7 +9,8 @@ use super::{Setup, links};
 /// Writes a script that runs `eunoed` with the configuration from `eunoe dev`, followed by the test's extra
 /// tables.
 pub(super) fn write(dir: &Path, setup: &Setup) -> io::Result<PathBuf> {
-    let (launcher, limits) = (dir.join("eunoed"), dir.join("limits.toml"));
+    let launcher = dir.join("eunoed");
+    let limits = dir.join("limits.toml");
     let more = format!("\n[limits]\n{}\n{}", setup.limits, setup.tables);
     fs::write(&limits, more)?;
     for (node, tables) in &setup.tables_of {

@@ -182,7 +182,8 @@ impl Cluster {
             let row: Vec<&str> = row.split_ascii_whitespace().collect();
             let to = address(row.get(1)?)?;
             let node = *listeners.get(&to)?;
-            let (from, is_open) = (address(row.get(2)?)?, row.get(3) == Some(&ESTABLISHED));
+            let from = address(row.get(2)?)?;
+            let is_open = row.get(3) == Some(&ESTABLISHED);
             is_open.then(|| (from, (caller((from, to), &conf), node)))
         };
         table.lines().filter_map(connection).collect()
@@ -213,7 +214,8 @@ async fn connect(stream: TcpStream, to: SocketAddr, ends: [u64; 2], faults: watc
     for stream in [&stream, &onward] {
         stream.set_nodelay(true).expect("set TCP_NODELAY");
     }
-    let ((from_caller, to_caller), (from_node, to_node)) = (stream.into_split(), onward.into_split());
+    let (from_caller, to_caller) = stream.into_split();
+    let (from_node, to_node) = onward.into_split();
     tokio::join!(
         forward(from_caller, to_node, ends, faults.clone()),
         forward(from_node, to_caller, ends, faults),

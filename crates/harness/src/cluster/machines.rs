@@ -81,7 +81,8 @@ impl Machines {
     /// Adds a machine for the next node and returns its address.
     pub(super) fn add(&self) -> String {
         let node = self.last.fetch_add(1, Ordering::Relaxed) + 1;
-        let (name, address) = (namespace(node), address(node));
+        let name = namespace(node);
+        let address = address(node);
         run(&format!("ip netns add {name}"));
         run(&format!(
             "ip link add port{node} type veth peer name uplink netns {name}"
@@ -122,7 +123,8 @@ impl Machines {
     /// Round-trip time to a node's machine, regardless of the node's state. Returns one second if the packet
     /// or its reply is lost.
     pub async fn round_trip(&self, node: u64) -> Duration {
-        let (host, started) = (address(node), Instant::now());
+        let host = address(node);
+        let started = Instant::now();
         let refused = TcpStream::connect((host.as_str(), CLOSED_PORT));
         let _reply = tokio::time::timeout(REPLY_TIMEOUT, refused).await;
         started.elapsed()

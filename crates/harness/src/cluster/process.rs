@@ -67,16 +67,15 @@ impl Process {
         let mut bytes = Vec::new();
         for line in maps.lines() {
             let mut fields = line.split_ascii_whitespace();
-            let (range, permissions) = (
-                fields.next().unwrap_or_default(),
-                fields.next().unwrap_or_default(),
-            );
+            let range = fields.next().unwrap_or_default();
+            let permissions = fields.next().unwrap_or_default();
             let Some((from, to)) = range.split_once('-').filter(|_| permissions == "rw-p") else {
                 continue;
             };
             let number =
                 |text| u64::from_str_radix(text, 16).expect("a mapping's bounds are hexadecimal addresses");
-            let (from, to) = (number(from), number(to));
+            let from = number(from);
+            let to = number(to);
             let mut part = vec![0; usize::try_from(to - from).expect("a mapping's size fits in usize")];
             // Skip regions that were unmapped in the meantime.
             if memory.read_exact_at(&mut part, from).is_ok() {

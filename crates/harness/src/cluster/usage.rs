@@ -62,7 +62,9 @@ fn memory(process: &Path) -> Option<u64> {
 
 /// Total size of the files under a directory. Files may appear and disappear during the scan.
 fn size(dir: &Path) -> u64 {
-    let (mut pending, mut inodes, mut bytes) = (vec![dir.to_owned()], BTreeSet::new(), 0);
+    let mut pending = vec![dir.to_owned()];
+    let mut inodes = BTreeSet::new();
+    let mut bytes = 0;
     while let Some(dir) = pending.pop() {
         let entries = fs::read_dir(dir).into_iter().flatten().flatten();
         for entry in entries {
@@ -83,7 +85,8 @@ mod tests {
     #[test]
     fn hard_linked_file_is_counted_once() {
         let dir = tempfile::tempdir().expect("create a temporary directory");
-        let (one, below) = (dir.path().join("one"), dir.path().join("below"));
+        let one = dir.path().join("one");
+        let below = dir.path().join("below");
         fs::create_dir(&below).expect("create a directory");
         fs::write(&one, [0; 100]).expect("write a file");
         fs::hard_link(&one, below.join("the same")).expect("create a hard link");

@@ -94,7 +94,8 @@ impl Table {
             {
                 continue;
             }
-            let (mut cells, mut source) = (Vec::new(), Decoded::default());
+            let mut cells = Vec::new();
+            let mut source = Decoded::default();
             for cell in &self.record {
                 let cell = decode::text(cell, self.encoding);
                 source.append(&cell);
@@ -209,7 +210,8 @@ impl Cells<'_> {
 
     /// Returns the time, joined with the date if it has none of its own.
     fn time(&self) -> String {
-        let (date, time) = (self.get(Column::Date).trim(), self.get(Column::Time).trim());
+        let date = self.get(Column::Date).trim();
+        let time = self.get(Column::Time).trim();
         if date.is_empty() || Written::parse(time).is_some() {
             return time.to_owned();
         }
@@ -217,7 +219,8 @@ impl Cells<'_> {
     }
 
     fn fill(&self, chat: &mut Chat, settings: &Settings) -> Result<(), Malformed> {
-        let (names, meanings) = (&self.columns.names, &self.columns.meanings);
+        let names = &self.columns.names;
+        let meanings = &self.columns.meanings;
         if self
             .cells
             .iter()

@@ -108,11 +108,10 @@ pub(super) fn read_purposes(line: &mut Object, chat: &mut Chat) -> Result<(), Ma
         let purpose = object.label("purpose", limits::PURPOSE_BYTES_MAX)?;
         let purpose = purpose.filter(|it| chat.purposes.contains(it));
         let name = |name: Value| Ok(fields::label(&name, "", NAME_BYTES_MAX)?.unwrap_or_default());
-        let (labels, names) = (
-            object.list("labels", ITEMS_MAX, name)?,
-            object.list("fields", ITEMS_MAX, name)?,
-        );
-        let (desk, has_title) = (&chat.desk, keys::is_set(&object.take("title")));
+        let labels = object.list("labels", ITEMS_MAX, name)?;
+        let names = object.list("fields", ITEMS_MAX, name)?;
+        let desk = &chat.desk;
+        let has_title = keys::is_set(&object.take("title"));
         // What the line does not have was removed from it deliberately.
         let details = Details {
             purpose: purpose

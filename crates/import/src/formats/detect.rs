@@ -93,7 +93,8 @@ impl Selection {
         let is_sent = |name: &str| {
             !name.ends_with(IOS_CHAT) && homes.contains(&name[..name.rfind('/').map_or(0, |at| at + 1)])
         };
-        let (mut files, mut others) = (Vec::new(), Vec::new());
+        let mut files = Vec::new();
+        let mut others = Vec::new();
         for (member, detected, is_data) in found {
             let is_read = match detected {
                 Detected::Known(own) => own == format && !is_sent(member.name),

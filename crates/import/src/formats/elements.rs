@@ -85,7 +85,8 @@ impl Elements {
     /// Reads the object whose brace was just read. Returns `None` at the start of a response's list, and at
     /// the end of the file.
     fn read_object(&mut self, place: Place) -> io::Result<Option<Record>> {
-        let (mut bytes, around) = (vec![b'{'], self.nesting.depth.saturating_sub(1));
+        let mut bytes = vec![b'{'];
+        let around = self.nesting.depth.saturating_sub(1);
         while self.nesting.depth > around {
             let Some(byte) = self.read()? else {
                 return Ok(None);
@@ -152,7 +153,8 @@ mod tests {
     use super::*;
 
     fn split(text: &'static str) -> String {
-        let (mut elements, mut found) = (Elements::new(Box::new(text.as_bytes())), Vec::new());
+        let mut elements = Elements::new(Box::new(text.as_bytes()));
+        let mut found = Vec::new();
         while let Some((_, record)) = elements.next().unwrap() {
             found.push(record.map_or_else(|_| "bad".to_owned(), |bytes| String::from_utf8(bytes).unwrap()));
         }

@@ -38,8 +38,10 @@ pub(super) fn is_markup(text: &str) -> bool {
 
 /// Returns the text of an HTML fragment.
 pub(super) fn to_text(html: &str) -> String {
-    let (mut text, mut rest) = (String::new(), html);
-    let (mut link, mut is_hidden) = (None, false);
+    let mut text = String::new();
+    let mut rest = html;
+    let mut link = None;
+    let mut is_hidden = false;
     while let Some((before, tag, after)) = next_tag(rest) {
         rest = after;
         if !is_hidden {

@@ -18,7 +18,8 @@ pub(super) fn normalized(reader: Box<dyn Read>) -> impl Read {
 impl Read for Normalized {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         loop {
-            let (count, mut kept) = (self.reader.read(buffer)?, 0);
+            let count = self.reader.read(buffer)?;
+            let mut kept = 0;
             for at in 0..count {
                 let byte = buffer[at];
                 if byte != b'\n' || !self.follows_cr {

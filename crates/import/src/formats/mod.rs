@@ -53,7 +53,8 @@ impl Opened {
     fn new(passes: &Passes) -> Result<Self, Failure> {
         let unreadable = |error: io::Error| passes.failure(&error);
         let (reader, encoding) = decode::open(passes.open()?).map_err(unreadable)?;
-        let (mut reader, mut head) = (lines::normalized(reader), Vec::new());
+        let mut reader = lines::normalized(reader);
+        let mut head = Vec::new();
         reader
             .by_ref()
             .take(HEAD_BYTES)
@@ -144,7 +145,8 @@ impl<'a> Reader<'a> {
                 })?))
             }
             Format::Chatwoot => {
-                let (accounts, mut last) = (Rc::clone(&self.accounts), None);
+                let accounts = Rc::clone(&self.accounts);
+                let mut last = None;
                 let reference = move |record: &Value| accounts.reference(record, &mut last);
                 Ok(objects(reader, Box::new(reference), chatwoot::fill))
             }

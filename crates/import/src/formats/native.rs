@@ -109,7 +109,8 @@ fn read_properties(line: &mut Object, chat: &mut Chat, settings: &Settings) -> R
 
 /// Sets the participants from `visitor`, `participants` and `agent`, in that order.
 fn read_people(line: &mut Object, chat: &mut Chat) -> Result<Defaults, Malformed> {
-    let (visitor, agent) = (line.reference("visitor")?, line.reference("agent")?);
+    let visitor = line.reference("visitor")?;
+    let agent = line.reference("agent")?;
     let listed = line.list("participants", limits::PARTICIPANTS_MAX, |value| {
         participant(value, chat)
     })?;

@@ -203,7 +203,8 @@ mod tests {
     fn a_path_stays_inside_the_directory() {
         let dir = tempfile::tempdir().unwrap();
         let root = dir.path().canonicalize().unwrap();
-        let (export, secret) = (root.join("export"), root.join("secret"));
+        let export = root.join("export");
+        let secret = root.join("secret");
         fs::create_dir(&export).unwrap();
         fs::write(&secret, "x").unwrap();
         fs::write(export.join("a.pdf"), "x").unwrap();

@@ -13,7 +13,9 @@ pub(crate) fn members_of_directory(path: &Path) -> Result<Vec<Member>, Failure> 
     let root = path
         .canonicalize()
         .map_err(|error| Failure::file("read", path, &error))?;
-    let (mut members, mut directories, mut entries) = (Vec::new(), vec![root.clone()], 0);
+    let mut members = Vec::new();
+    let mut directories = vec![root.clone()];
+    let mut entries = 0;
     while let Some(directory) = directories.pop() {
         let unreadable = |error: io::Error| Failure::file("read", &directory, &error);
         for entry in fs::read_dir(&directory).map_err(unreadable)? {

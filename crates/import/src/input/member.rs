@@ -93,7 +93,8 @@ impl Member {
 
     /// Returns the passes over this file of `container`, whose progress `bar` shows.
     pub(crate) fn passes(&self, container: &Path, bar: &ProgressBar) -> Passes {
-        let (member, bar) = (self.clone(), bar.clone());
+        let member = self.clone();
+        let bar = bar.clone();
         let path = container.join(self.name.trim_start_matches('/'));
         let mut passes = Passes::new(path, move || {
             bar.set_length(member.size_bytes);

@@ -72,7 +72,9 @@ impl Input {
         let mut file = options.open(&path).map_err(unwritable)?;
         fs::remove_file(&path).map_err(unwritable)?;
         let key = random::<32>()?;
-        let (mut cipher, mut buffer, mut size_bytes) = (cipher(key), vec![0; BUFFER_BYTES], 0);
+        let mut cipher = cipher(key);
+        let mut buffer = vec![0; BUFFER_BYTES];
+        let mut size_bytes = 0;
         loop {
             let piece = match stream.read(&mut buffer) {
                 Ok(0) => break,

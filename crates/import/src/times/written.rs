@@ -67,7 +67,8 @@ impl Written {
         // JavaScript adds the zone's name to its offset.
         let named = text.split_once(" (").filter(|(time, _)| time.contains("gmt"));
         let text = named.map_or(text.as_str(), |(time, _)| time);
-        let (pieces, month) = (Pieces::of(text), words::month(text));
+        let pieces = Pieces::of(text);
+        let month = words::month(text);
         let date_count = if month.is_some() { 2 } else { 3 };
         let start = pieces.clock_start(date_count).unwrap_or(pieces.numbers.len());
         let (mut clock, end) = match start < pieces.numbers.len() {
@@ -172,7 +173,8 @@ impl Written {
 
 impl<'a> Pieces<'a> {
     fn of(mut text: &'a str) -> Self {
-        let (mut numbers, mut gaps) = (Vec::new(), Vec::new());
+        let mut numbers = Vec::new();
+        let mut gaps = Vec::new();
         while let Some(start) = text.find(|c: char| c.is_ascii_digit()) {
             let (gap, rest) = text.split_at(start);
             let (number, rest) =

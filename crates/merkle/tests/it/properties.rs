@@ -34,7 +34,8 @@ impl HashSource for Subtrees {
     }
 
     fn subtree(&self, level: u32, index: u64) -> Result<Option<Hash>, Infallible> {
-        let (start, len) = ((index << level) as usize, 1 << level);
+        let start = (index << level) as usize;
+        let len = 1 << level;
         Ok(Some(by_definition(&self.0[start..start + len])))
     }
 }
@@ -64,7 +65,8 @@ fn consistency_proofs_verify_only_for_the_true_roots() {
     for new in 1..=40u64 {
         for old in 1..=new {
             let proof = consistency_proof(&leaves[..], old, new).expect("the old size is in range");
-            let (old_root, new_root) = (&roots[old as usize - 1], &roots[new as usize - 1]);
+            let old_root = &roots[old as usize - 1];
+            let new_root = &roots[new as usize - 1];
             assert_eq!(verify_consistency(old, new, old_root, new_root, &proof), Ok(()));
             let other = leaf_hash(b"forged");
             assert!(verify_consistency(old, new, &other, new_root, &proof).is_err());

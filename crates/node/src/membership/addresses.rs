@@ -56,7 +56,8 @@ pub(crate) async fn follow_configuration(shared: Arc<NodeContext>) -> Result<(),
         has_joined: shared.config.join,
     };
     let mut changed = shared.control_changes.watch();
-    let (mut logged, mut is_reported) = (BTreeMap::new(), false);
+    let mut logged = BTreeMap::new();
+    let mut is_reported = false;
     while let Some(control) = shared.group(GroupId::CONTROL) {
         changed.mark_unchanged();
         let (nodes, pending) = control
@@ -122,7 +123,8 @@ async fn propose(shared: &NodeContext, control: &GroupHandle, report: &ReportAdd
         let reply = groups.propose_control(command).await;
         return reply.is_ok_and(|reply| is_done(&reply));
     }
-    let (leader, mut others) = (control.leadership().leader, shared.directory.nodes());
+    let leader = control.leadership().leader;
+    let mut others = shared.directory.nodes();
     others.retain(|node| *node != report.node);
     others.sort_by_key(|node| Some(*node) != leader);
     for node in others {

@@ -189,7 +189,8 @@ pub(crate) async fn bootstrap_realm(shared: Arc<NodeContext>) -> Result<(), Node
 }
 
 async fn attempt(shared: &Arc<NodeContext>) -> Result<(), NodeError> {
-    let (number, time) = (attempt_number()?, majority_time(shared).await);
+    let number = attempt_number()?;
+    let time = majority_time(shared).await;
     let prepared = {
         let own = Arc::clone(shared);
         shared.blocking(move || prepare(&own, number, time)).await??
@@ -272,7 +273,8 @@ async fn distribute_shares(
         .and_then(|position| dealt.share(position));
     let Some(share) = share else { return Ok(false) };
     loop {
-        let (vault, share) = (Arc::clone(&shared.vault), share.encode());
+        let vault = Arc::clone(&shared.vault);
+        let share = share.encode();
         match shared.blocking(move || vault.put(slot, &share)).await? {
             Ok(()) => return Ok(true),
             Err(error) if error.is_transient() => {

@@ -22,7 +22,8 @@ pub(crate) fn update_directory(shared: &NodeContext, control: &GroupHandle) -> R
     // Holding the lock keeps an older state from overwriting a newer one.
     let knows_keys = shared.knows_member_keys.lock();
     let knows_keys = knows_keys.unwrap_or_else(PoisonError::into_inner);
-    let (mut admitted, mut removed) = (Vec::new(), Vec::new());
+    let mut admitted = Vec::new();
+    let mut removed = Vec::new();
     control.with_view(|view| {
         shared.directory.revocations().reconcile(view)?;
         let suspended = control::suspended(view)?;
@@ -106,7 +107,8 @@ mod tests {
     fn a_replaying_node_keeps_the_members_that_joined_before_it() {
         let entries = |ids: &[u64]| ids.iter().map(|id| (NodeId(*id), ())).collect::<Vec<_>>();
         let directory = |admitted: &[u64], removed: &[u64]| {
-            let (mut admitted, configured) = (entries(admitted), entries(&[1, 2, 4, 5, 6]).into_iter());
+            let mut admitted = entries(admitted);
+            let configured = entries(&[1, 2, 4, 5, 6]).into_iter();
             keep_later_members(NodeId(5), &mut admitted, &entries(removed), configured);
             admitted.iter().map(|(id, ())| id.0).collect::<Vec<_>>()
         };

@@ -94,7 +94,8 @@ fn steps(groups: &Groups) -> Result<Vec<(NodeRow, Step)>, Fault> {
         .map(|group| group.leadership().members)
         .collect();
     groups.control().with_view(|view| {
-        let (recovery, mut steps) = (control::recovery_holders(view)?, Vec::new());
+        let recovery = control::recovery_holders(view)?;
+        let mut steps = Vec::new();
         for row in control::nodes(view)? {
             let step = match control::pending_removal(view, row.id)? {
                 Some(request) => Some(Step::Remove(request)),
@@ -134,12 +135,14 @@ fn step_in_groups(
 /// Returns whether this node works on the changes of node `id`. The control group's leader does, except for
 /// its own: it cannot remove itself, so the other voters act.
 fn is_responsible(groups: &Groups, id: NodeId) -> bool {
-    let (own, now) = (groups.control().node_id(), groups.control().leadership());
+    let own = groups.control().node_id();
+    let now = groups.control().leadership();
     own != id && (now.is_leader || (now.leader == Some(id) && now.members.is_voter(own)))
 }
 
 async fn attempt(shared: &NodeContext, entry: &mut Unfinished) -> Result<(), Fault> {
-    let (node, step) = (entry.row.id, entry.step);
+    let node = entry.row.id;
+    let step = entry.step;
     let result = run(shared, &entry.row, step).await;
     entry.due = Instant::now() + DELAY;
     let Err(error) = result else {

@@ -81,7 +81,8 @@ async fn destroy_all_roots(shared: &Arc<NodeContext>) -> Result<bool, NodeError>
 async fn attest(shared: &Arc<NodeContext>, by: NodeId) -> bool {
     let attestation = shared.signer.attest_destroyed(shared.boot, HOLDS_NONE);
     let command = Bytes::from(Command::AttestDestroyed(attestation).encode());
-    let (deadline, mut to) = (Instant::now() + ATTEST_TIMEOUT, by);
+    let deadline = Instant::now() + ATTEST_TIMEOUT;
+    let mut to = by;
     loop {
         let remaining = deadline.saturating_duration_since(Instant::now());
         if remaining.is_zero() {

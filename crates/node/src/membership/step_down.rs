@@ -65,14 +65,16 @@ pub(super) fn suspended(groups: &Groups) -> Vec<NodeId> {
 
 /// Ranks the voters of a group as its leaders.
 pub(super) fn rank(shared: &NodeContext, group: &GroupHandle, suspended: &[NodeId]) -> Ranking {
-    let (own, unsealed) = (shared.config.node_id, shared.keyring.unsealed().is_ok());
+    let own = shared.config.node_id;
+    let unsealed = shared.keyring.unsealed().is_ok();
     let voters = group.leadership().members.voters;
     shared.reachability.rank(own, unsealed, &voters, suspended)
 }
 
 /// Transfers leadership of a group to one of the best other voters. Returns the new leader.
 pub(super) async fn transfer_to_best(group: &GroupHandle, ranking: &Ranking) -> Option<NodeId> {
-    let (best, mut barred) = (ranking.best(), group.leadership().members.voters);
+    let best = ranking.best();
+    let mut barred = group.leadership().members.voters;
     barred.retain(|voter| !best.contains(voter));
     transfer_leadership(group, &barred).await
 }

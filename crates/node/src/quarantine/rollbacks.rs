@@ -74,9 +74,8 @@ impl Rollbacks {
     /// Adds a report, unless the one for its node already states as much. This blocks.
     pub(super) fn add(&self, report: Report) -> Result<(), Fault> {
         self.change(|reports| {
-            let (node, rank) = (NodeId(report.node_id), |it: &Report| {
-                (it.quarantined, it.attested_epoch)
-            });
+            let node = NodeId(report.node_id);
+            let rank = |it: &Report| (it.quarantined, it.attested_epoch);
             let is_new = reports.get(&node).map(rank) < Some(rank(&report));
             reports.extend(is_new.then_some((node, report)));
             is_new

@@ -59,10 +59,8 @@ async fn probe_others(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let own = shared.config.node_id;
     // The groups are gone when the node is shutting down.
     while let Ok(groups) = shared.groups() {
-        let (mut members, voters) = (
-            groups.control().with_view(control::admitted)??,
-            voters_of(&groups),
-        );
+        let mut members = groups.control().with_view(control::admitted)??;
+        let voters = voters_of(&groups);
         drop(groups);
         shared
             .headroom

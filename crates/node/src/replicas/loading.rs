@@ -53,17 +53,21 @@ impl LocalReplicas {
         let manifest = groups
             .table()
             .and_then(|table| Some(table.source.as_ref()?.manifest));
-        let (own, node) = (self.shared.config.node_id, own_node(groups)?);
+        let own = self.shared.config.node_id;
+        let node = own_node(groups)?;
         let applied = |index| Ok(eunoe_raft::single_member_applied(index, own, node)?);
         self.load_part((id, manifest.unwrap_or_default()), applied).await
     }
 
     async fn recover(&self, groups: &Groups, id: GroupId, nodes: &GroupReplicas) -> ApiResult<()> {
-        let (own, number) = (self.shared.config.node_id, nodes.recovery.number);
+        let own = self.shared.config.node_id;
+        let number = nodes.recovery.number;
         let applied = eunoe_raft::recovered_applied(number, own, own_node(groups)?).map_err(Fault::from)?;
         self.raft.abandon_log(id, number).await?;
         if let Some(manifest) = nodes.recovery.source.backup {
-            let (node, group, version) = (own, id, nodes.version);
+            let node = own;
+            let group = id;
+            let version = nodes.version;
             reset_purged(groups, ReplicaReport { node, group, version }).await?;
             self.load_part((id, manifest), |_| Ok(applied)).await?;
         } else if !self

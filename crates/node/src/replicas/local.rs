@@ -54,11 +54,13 @@ impl LocalReplicas {
     /// Starts the replicas that are on disk, or all of them unless this node knows of a replica table. The child of a
     /// split that it does not know of yet starts when it does.
     pub(crate) async fn start_stored(&self, control: &GroupHandle) -> Result<Vec<GroupHandle>, NodeError> {
-        let (table, config) = (control.with_view(control::replica_table)??, &self.shared.config);
+        let table = control.with_view(control::replica_table)??;
+        let config = &self.shared.config;
         let count = table
             .as_ref()
             .map_or(config.data_groups, |table| table.shards().count());
-        let (has_table, mut starts) = (table.is_some(), Vec::new());
+        let has_table = table.is_some();
+        let mut starts = Vec::new();
         for id in (1..=count).map(GroupId).filter(|_| !config.recovery) {
             let stored = self.raft.stored(id);
             if !stored.is_abandoned && (stored.has_entries || !(has_table || stored.was_deleted)) {
@@ -88,7 +90,9 @@ impl LocalReplicas {
                 () = recover(&replica) => self.route(&groups, replica.id(), Some(replica.clone()))?,
             }
         }
-        let (mut shards, local, mut followed) = (groups.watch_shards(), self.clone(), 0);
+        let mut shards = groups.watch_shards();
+        let local = self.clone();
+        let mut followed = 0;
         self.shared.spawn(async move {
             while let Ok(map) = shards.wait_for(|map| map.count() > followed).await {
                 for id in (followed + 1..=map.count()).map(GroupId) {
@@ -105,7 +109,8 @@ impl LocalReplicas {
     }
 
     async fn follow(self, id: GroupId) -> Result<(), NodeError> {
-        let (mut table, mut awaited) = (self.shared.groups()?.watch_table(), 0);
+        let mut table = self.shared.groups()?.watch_table();
+        let mut awaited = 0;
         // The groups are gone when the node is shutting down.
         while let Ok(groups) = self.shared.groups() {
             table.mark_unchanged();
@@ -130,11 +135,10 @@ impl LocalReplicas {
             self.route(groups, id, None)?;
         }
         let replica = groups.replica(id);
-        let (is_unloaded, deletes) = (nodes.phase == GroupPhase::Unloaded, nodes.deleting.contains(&own));
-        let (runs, loads) = (
-            nodes.is_holder(own) && !is_unloaded,
-            nodes.is_settled_on(own) && is_unloaded,
-        );
+        let is_unloaded = nodes.phase == GroupPhase::Unloaded;
+        let deletes = nodes.deleting.contains(&own);
+        let runs = nodes.is_holder(own) && !is_unloaded;
+        let loads = nodes.is_settled_on(own) && is_unloaded;
         if replica.is_some() != runs || deletes || loads {
             // The last replica of a group is the source of its recovery.
             let must_delete = replica.is_some() && !nodes.is_recovering();
@@ -164,7 +168,8 @@ impl LocalReplicas {
     }
 
     fn route(&self, groups: &Groups, id: GroupId, replica: Option<GroupHandle>) -> Result<(), Fault> {
-        let (group, replica) = (groups.with_id(id), replica.filter(|_| !self.reads_remotely));
+        let group = groups.with_id(id);
+        let replica = replica.filter(|_| !self.reads_remotely);
         if group.is_remote() == replica.is_none() {
             return Ok(());
         }

@@ -74,7 +74,8 @@ pub(super) async fn follow_table(shared: Arc<NodeContext>, id: GroupId) -> Resul
 
 /// Makes one change, or reports the end of the move. Returns whether it did.
 async fn advance(groups: &Arc<Groups>, replica: &GroupHandle) -> Result<bool, Fault> {
-    let (own, id) = (replica.node_id(), replica.id());
+    let own = replica.node_id();
+    let id = replica.id();
     // After this barrier, no change of an earlier leader can still be committed.
     let (Ok(committed), Some(nodes)) = (
         replica.read_barrier(BARRIER_TIMEOUT).await,
@@ -178,7 +179,8 @@ mod tests {
                 .collect(),
             ..Members::default()
         };
-        let (target, mut steps) = (target.iter().copied().map(NodeId).collect(), Vec::new());
+        let target = target.iter().copied().map(NodeId).collect();
+        let mut steps = Vec::new();
         while let Some(step) = next_step(&members, &target, |node| node.0) {
             steps.push(match step {
                 Step::Add(node) => {

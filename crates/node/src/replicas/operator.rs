@@ -28,10 +28,8 @@ pub async fn set_replicas(
     let groups = caught_up(shared).await?;
     let settings = change(groups.table().map(|table| table.settings).unwrap_or_default());
     check_version(&groups, Capability::ReplicaTable)?;
-    let (nodes, table) = (
-        Absences::default().survey(shared, &groups, settings).await?,
-        groups.table(),
-    );
+    let nodes = Absences::default().survey(shared, &groups, settings).await?;
+    let table = groups.table();
     if table.as_ref().is_none_or(|table| {
         table.settings.replicas < settings.replicas || table.source.as_ref().is_some_and(|it| !it.is_started)
     }) {
@@ -160,7 +158,8 @@ pub async fn move_replica(shared: &NodeContext, id: GroupId, from: NodeId, to: N
         ));
     }
     let leader = if group.leader == from { to } else { group.leader };
-    let (version, target) = (group.version, ReplicaTarget { nodes, leader });
+    let version = group.version;
+    let target = ReplicaTarget { nodes, leader };
     propose(
         &groups,
         ReplicaCommand::Place {

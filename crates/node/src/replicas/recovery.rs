@@ -76,7 +76,8 @@ fn refusal(reason: &'static str, message: String) -> ApiError {
 
 /// Plans a recovery, and starts it if the request accepts the loss. It can be repeated.
 pub async fn recover(shared: &NodeContext, backups: Option<&Backups>, request: &Request) -> ApiResult<Stage> {
-    let (groups, id) = (caught_up(shared).await?, request.group);
+    let groups = caught_up(shared).await?;
+    let id = request.group;
     check_version(&groups, Capability::GroupRecovery)?;
     let table = table(&groups)?;
     let nodes = table.group(id).ok_or_else(|| {
@@ -127,7 +128,8 @@ pub async fn recover(shared: &NodeContext, backups: Option<&Backups>, request: &
     groups
         .propose_control(Command::Ledger(loss).encode().into())
         .await?;
-    let (group, version) = (id, nodes.version);
+    let group = id;
+    let version = nodes.version;
     propose(
         &groups,
         ReplicaCommand::Recover {

@@ -58,7 +58,8 @@ async fn advance(
     child: GroupId,
     table: &ReplicaTable,
 ) -> Result<bool, Fault> {
-    let (id, map) = (parent.id(), table.shards());
+    let id = parent.id();
+    let map = table.shards();
     let (Some(nodes), Some(kept), Some(given), Ok(_)) = (
         table.group(id),
         map.shards(id),

@@ -55,7 +55,8 @@ pub async fn all(
     is_reachable: impl Fn(NodeId) -> bool,
 ) -> Result<Vec<proto::Group>, Fault> {
     let local = groups.local().into_iter().map(|handle| describe(shared, &handle));
-    let (own, mut all) = (shared.config.node_id, local.collect::<Result<Vec<_>, _>>()?);
+    let own = shared.config.node_id;
+    let mut all = local.collect::<Result<Vec<_>, _>>()?;
     if let Some(table) = groups.table() {
         let others = table.groups.iter().filter(|nodes| !nodes.is_settled_on(own));
         let asked: NodeSet = others

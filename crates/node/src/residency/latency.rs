@@ -146,7 +146,8 @@ fn locations(shared: &NodeContext, view: &dyn StateView) -> Result<NodeLocations
 /// Probes every other node in turn.
 async fn round(shared: &NodeContext, locations: &NodeLocations) -> Measurements {
     let own = shared.config.node_id;
-    let (mut answers, mut too_near) = (Measurements::new(), 0);
+    let mut answers = Measurements::new();
+    let mut too_near = 0;
     let Some(here) = locations.get(&own) else {
         return answers;
     };
@@ -155,7 +156,8 @@ async fn round(shared: &NodeContext, locations: &NodeLocations) -> Measurements 
         let Some(micros) = probe_key(shared, *peer).await else {
             continue;
         };
-        let (within_km, apart_km) = (reach_km(micros), here.apart_km(*there));
+        let within_km = reach_km(micros);
+        let apart_km = here.apart_km(*there);
         if apart_km > within_km {
             too_near += 1;
             tracing::warn!(
@@ -281,7 +283,8 @@ mod tests {
             micros,
             data_micros: NonZeroU64::new(data),
         };
-        let (one, other) = (vec![answered(2, 320, 0)], vec![answered(2, 384, 0)]);
+        let one = vec![answered(2, 320, 0)];
+        let other = vec![answered(2, 384, 0)];
         let more = vec![answered(2, 320, 0), answered(3, 320, 0)];
         let data = vec![answered(2, 320, 640)];
         let started = Instant::now();

@@ -30,7 +30,8 @@ pub(crate) async fn follow_members(
     loop {
         applied.mark_unchanged();
         let (policy, nodes, recovery) = control.with_view(|view| {
-            let (policy, nodes) = (control::placement_policy(view)?, control::nodes(view)?);
+            let policy = control::placement_policy(view)?;
+            let nodes = control::nodes(view)?;
             let recovery = control::recovery_holders(view)?;
             Ok::<_, Fault>((policy, nodes, recovery))
         })??;
@@ -99,7 +100,8 @@ mod tests {
             site: "de/fra/fra1".to_owned(),
             state: NodeState::Admitted,
         };
-        let (nodes, recovery) = ([added(1), added(6)], [NodeId(6)]);
+        let nodes = [added(1), added(6)];
+        let recovery = [NodeId(6)];
         // Node 7 has not been added yet.
         for valid in [(1, false), (6, true), (7, true), (7, false)] {
             let own = (NodeId(valid.0), valid.1);

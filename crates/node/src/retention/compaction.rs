@@ -60,7 +60,8 @@ struct ForcedCompaction {
 pub(crate) async fn compact(shared: Arc<NodeContext>, raft: RaftNode) -> Result<(), NodeError> {
     let deadline = Duration::from_secs(shared.config.erasure.purge_deadline_s.into());
     let mut compaction = ForcedCompaction::new(deadline);
-    let (mut changed, mut trimmed) = (shared.control_changes.watch(), Trimmed::default());
+    let mut changed = shared.control_changes.watch();
+    let mut trimmed = Trimmed::default();
     let mut freeing_due = Instant::now();
     loop {
         changed.mark_unchanged();
@@ -114,7 +115,8 @@ impl ForcedCompaction {
 
     /// Runs one due compaction or attestation and returns whether there was one.
     async fn step(&mut self, shared: &Arc<NodeContext>, raft: &RaftNode) -> Result<bool, StepError> {
-        let (groups, node) = (shared.groups()?, shared.config.node_id);
+        let groups = shared.groups()?;
+        let node = shared.config.node_id;
         let read = |view: &dyn eunoe_core::StateView| {
             // Attestations count only if the node signs with its registered keys.
             let may_attest = control::is_admitted(view, node)?
@@ -122,7 +124,8 @@ impl ForcedCompaction {
             // Rows of replaced pages are deleted only after their re-key.
             let may_attest = may_attest && !control::sweep_is_due(view)?;
             let erased = may_attest.then(|| control::erased_count(view)).transpose()?;
-            let (own, all) = (control::files(view, node)?, control::min_purge_status(view)?);
+            let own = control::files(view, node)?;
+            let all = control::min_purge_status(view)?;
             // Data that only other nodes still hold is no reason to compact again.
             let age = control::oldest_unpurged_ms(view, own.clean, env::now())?;
             let has_rounds = Capability::PurgeRounds.is_enabled(view)?;
@@ -238,9 +241,11 @@ impl ForcedCompaction {
         raft: &RaftNode,
         removed: u64,
     ) -> Result<(), StepError> {
-        let (installed, started) = (shared.installed(), Instant::now());
+        let installed = shared.installed();
+        let started = Instant::now();
         // Include the control group: its state held key tree rows that can unwrap erased keys.
-        let (mut ranges, mut whole_groups) = (0_usize, 0_usize);
+        let mut ranges = 0_usize;
+        let mut whole_groups = 0_usize;
         let stored = Vec::from_iter(shared.groups()?.local().iter().map(GroupHandle::id));
         // One handle at a time, because a replica is not deleted while it is held.
         for group in stored.into_iter().filter_map(|id| shared.group(id)) {

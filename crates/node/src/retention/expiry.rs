@@ -171,7 +171,8 @@ impl Round {
         tenant: Kid,
         expired: &[Option<ExpiredKey>],
     ) -> ApiResult<Vec<KeyToExpire>> {
-        let (mut keys, records) = (Vec::new(), self.context.as_ref().map(|it| it.records()));
+        let mut keys = Vec::new();
+        let records = self.context.as_ref().map(|it| it.records());
         let has_day = expired.iter().flatten().any(|(_, closed)| closed.is_none());
         if has_day
             && groups

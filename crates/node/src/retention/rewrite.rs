@@ -73,7 +73,9 @@ pub(super) async fn compact_group(
         // The control group has no messages to cut into steps.
         None => obsolete.ranges(ShardRange::ALL, 1),
     };
-    let (count, mut may_renew_at, mut retained) = (ranges.len(), Instant::now(), Retained::default());
+    let count = ranges.len();
+    let mut may_renew_at = Instant::now();
+    let mut retained = Retained::default();
     for (mut from, to) in ranges {
         // One conversation can make a range as large as the state.
         while from < to {
@@ -85,7 +87,9 @@ pub(super) async fn compact_group(
                 }
             }
             make_space(shared, group, &mut may_renew_at).await?;
-            let (started, rewritten, to) = (Instant::now(), group.clone(), to.clone());
+            let started = Instant::now();
+            let rewritten = group.clone();
+            let to = to.clone();
             from = shared
                 .blocking(move || rewritten.rewrite(&from, &to, 2 * STEP_BYTES))
                 .await??;
@@ -201,7 +205,8 @@ mod tests {
 
     #[test]
     fn replaced_tables_are_freed_after_four_steps_however_much_space_is_left() {
-        let (mut retained, free) = (Retained::default(), 1 << 40);
+        let mut retained = Retained::default();
+        let free = 1 << 40;
         let mut after = |steps: u64| retained.is_too_much(Some(free - steps * STEP_BYTES));
         // Space that was freed meanwhile counts from then on.
         assert_eq!(

@@ -36,7 +36,8 @@ pub fn single_member_applied(index: u64, member: NodeId, node: Node) -> Result<V
 }
 
 fn single_member(member: NodeId, node: Node) -> Result<Membership, DecodeError> {
-    let (voters, nodes) = (BTreeSet::from([member.0]), BTreeMap::from([(member.0, node)]));
+    let voters = BTreeSet::from([member.0]);
+    let nodes = BTreeMap::from([(member.0, node)]);
     Membership::new(vec![voters], nodes).map_err(|_| DecodeError::Range)
 }
 

@@ -90,7 +90,8 @@ impl Barrier {
         timeout: Duration,
     ) -> (Self, Confirmer) {
         let (tx, rx) = rounds.queue(Work::Barrier(network.group), READERS_MAX);
-        let (group, links) = (network.group, network.links.clone());
+        let group = network.group;
+        let links = network.links.clone();
         let transferred = watch::Sender::default();
         let (reported, progress) = watch::channel(Progress::default());
         let confirmer = Confirmer {
@@ -152,7 +153,8 @@ impl Barrier {
 impl Confirmer {
     /// Serves rounds until the group's handles are dropped.
     pub(crate) async fn run(mut self) {
-        let (mut waiters, mut turn) = (Vec::new(), Turn::default());
+        let mut waiters = Vec::new();
+        let mut turn = Turn::default();
         loop {
             let next = tokio::select! {
                 biased;

@@ -76,10 +76,12 @@ impl GroupHandle {
     async fn old_files_deleted(&self) -> Result<(), CompactionError> {
         // Wait only for those that exist now. Under load new ones are always being written, but they derive
         // from the rewritten state.
-        let (mut snapshots, mut files) = (self.inner.snapshots.others()?, self.inner.state.non_live_files()?);
+        let mut snapshots = self.inner.snapshots.others()?;
+        let mut files = self.inner.state.non_live_files()?;
         while !(snapshots.is_empty() && files.is_empty()) {
             tokio::time::sleep(POLL_INTERVAL).await;
-            let (others, non_live) = (self.inner.snapshots.others()?, self.inner.state.non_live_files()?);
+            let others = self.inner.snapshots.others()?;
+            let non_live = self.inner.state.non_live_files()?;
             snapshots.retain(|snapshot| others.contains(snapshot));
             files.retain(|file| non_live.contains(file));
         }

@@ -225,7 +225,8 @@ impl GroupHandle {
     /// Runs a change to completion even if the caller is cancelled. A voter change takes two entries, and
     /// stopping between them would leave the group in joint consensus, needing two majorities for everything.
     async fn run_change(&self, changes: Changes, guard: ChangeGuard) -> Result<(), MembershipError> {
-        let (raft, before) = (self.inner.raft.clone(), self.membership_index());
+        let raft = self.inner.raft.clone();
+        let before = self.membership_index();
         let change = tokio::spawn(async move {
             let keeps_former = matches!(changes, ChangeMembers::ReplaceAllVoters(_));
             let changed = raft.change_membership(changes, keeps_former).await;

@@ -79,7 +79,8 @@ impl GroupHandle {
         let machine = &self.inner.machine;
         let applied = self.with_view(|view| machine.apply(&mut Txn::new(view), at, command));
         let reply = applied.ok()?.ok()?.reply;
-        let (group, command) = (self.clone(), command.clone());
+        let group = self.clone();
+        let command = command.clone();
         tokio::spawn(async move { group.submit(command).await.map(drop) });
         Some(reply.into())
     }
@@ -112,7 +113,8 @@ impl GroupHandle {
             .admission
             .try_acquire(command.len())
             .ok_or(ProposeError::Overloaded)?;
-        let ((responder, outcome), submitted) = (Responder::new(permit), Instant::now());
+        let (responder, outcome) = Responder::new(permit);
+        let submitted = Instant::now();
         let sent = self
             .inner
             .raft

@@ -85,7 +85,8 @@ impl ReadQuorumCheck {
             .voters()
             .filter(|(id, _)| asks_all || self.fastest.contains(id));
         let mut to_ask: Vec<_> = first.collect();
-        let (mut confirmed, mut retry_delay) = (Vec::new(), RETRY_DELAY);
+        let mut confirmed = Vec::new();
+        let mut retry_delay = RETRY_DELAY;
         let mut retry_at = Instant::now() + retry_delay;
         while !candidate.is_confirmed_by(&confirmed) {
             to_ask.retain(|(id, node)| !self.send_heartbeat(*id, node, candidate));
@@ -137,7 +138,8 @@ impl ReadQuorumCheck {
             entries: Vec::new(),
             leader_commit: None,
         });
-        let (round, timeout) = (self.round, self.timeout);
+        let round = self.round;
+        let timeout = self.timeout;
         let call = self
             .links
             .call(to, (self.group, CallKind::Heartbeat, body), Urgency::Now, timeout);

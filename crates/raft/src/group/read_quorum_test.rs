@@ -25,11 +25,10 @@ struct Leader {
 
 impl Leader {
     fn new() -> Self {
-        let (followers, contacted) = (
-            Arc::new(Mutex::new([(0, true); 2])),
-            Arc::new(Mutex::new(Vec::new())),
-        );
-        let (answers, requests) = (Arc::clone(&followers), Arc::clone(&contacted));
+        let followers = Arc::new(Mutex::new([(0, true); 2]));
+        let contacted = Arc::new(Mutex::new(Vec::new()));
+        let answers = Arc::clone(&followers);
+        let requests = Arc::clone(&contacted);
         let call = move |to: NodeId| {
             requests.lock().unwrap().push(to.0);
             let (ms, follows) = answers.lock().unwrap()[to.0 as usize - 2];

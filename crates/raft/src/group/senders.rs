@@ -145,7 +145,9 @@ impl Senders {
     /// Asks `others` whether the sender of `vote` is a voter. An answer counts only if its membership is
     /// newer than the one committed here, so that a lagging node cannot confirm a removed one.
     fn ask(&self, vote: Vote, others: BTreeSet<NodeId>, known: &Memberships) -> Confirmation {
-        let (group, limit, committed) = (self.group, self.interval / 2, *known.committed.log_id());
+        let group = self.group;
+        let limit = self.interval / 2;
+        let committed = *known.committed.log_id();
         let mut answers = FuturesUnordered::new();
         for id in others {
             let node: Option<&Node> = known.effective.get_node(&id.0);

@@ -79,7 +79,8 @@ impl LogPins {
 
     /// Returns the highest index, at most `last`, up to which no entry is pinned.
     pub(super) fn purgeable(&self, last: u64) -> u64 {
-        let (mut inner, now) = (self.lock(), Instant::now());
+        let mut inner = self.lock();
+        let now = Instant::now();
         inner
             .received
             .retain(|_, receiver| receiver.is_behind(last) && now < receiver.until);

@@ -42,7 +42,8 @@ where
     // openraft's timeout is sized for a heartbeat, but a follower answers an append only after its disk has
     // synced.
     let timeout = peer.append_timeout;
-    let (link, in_flight) = (peer.links.to(&peer.target), Arc::<InFlight>::default());
+    let link = peer.links.to(&peer.target);
+    let in_flight = Arc::<InFlight>::default();
     let answers = match peer.links.opener(&link) {
         Some(open) => {
             let group = (peer.group, peer.followers.clone());

@@ -150,7 +150,8 @@ impl Followers {
 
     /// Records that `id` has all entries up to `last`.
     pub(super) fn matched(&self, id: NodeId, last: LogId) {
-        let (leadership, mut states) = (self.leadership.borrow(), lock(&self.states));
+        let leadership = self.leadership.borrow();
+        let mut states = lock(&self.states);
         let has_entry = |id: &NodeId| {
             states
                 .followers

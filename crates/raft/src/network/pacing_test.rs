@@ -215,7 +215,8 @@ fn only_followers_beyond_the_majority_are_surplus() {
 #[test]
 fn a_peer_is_surplus_in_all_groups_until_it_competes_again() {
     let demands = Demands::default();
-    let (one, other) = (followers(3, &demands), followers(3, &demands));
+    let one = followers(3, &demands);
+    let other = followers(3, &demands);
     answer(&one, 1..=9, &[FAST, SLOW]);
     assert!(other.is_surplus(SLOW));
     assert!((10..1_000).any(|index| {

@@ -82,7 +82,8 @@ impl Peer {
     /// Returns the vote to adopt when a peer reports a higher one. Unless it names a voter, it counts only as
     /// a candidate's. Otherwise a learner could become this node's leader by answering its request.
     pub(super) fn adoptable(&self, higher: Vote) -> Vote {
-        let (term, named) = (higher.leader_id.term, higher.leader_id.node_id);
+        let term = higher.leader_id.term;
+        let named = higher.leader_id.node_id;
         match self.followers.is_voter(NodeId(named)) {
             true => higher,
             false => Vote::new(term, named),
@@ -92,7 +93,8 @@ impl Peer {
     pub(super) fn rpc_error(&self, error: TransportError, action: RPCTypes, timeout: Duration) -> RpcError {
         match error {
             TransportError::Timeout => {
-                let (id, target) = (self.node.0, self.target.id.0);
+                let id = self.node.0;
+                let target = self.target.id.0;
                 RPCError::Timeout(Timeout {
                     action,
                     id,
@@ -117,7 +119,8 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
-        let (body, timeout) = (encode_append(&rpc), option.hard_ttl());
+        let body = encode_append(&rpc);
+        let timeout = option.hard_ttl();
         let action = RPCTypes::AppendEntries;
         match self
             .call(CallKind::Heartbeat, action, body, timeout, decode_append_result)
@@ -196,7 +199,8 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         req: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
-        let (body, timeout) = (encode_transfer(&req), option.hard_ttl());
+        let body = encode_transfer(&req);
+        let timeout = option.hard_ttl();
         self.call(
             CallKind::TransferLeader,
             RPCTypes::TransferLeader,

@@ -45,10 +45,8 @@ impl RaftNode {
             .remove(&group);
         if let Some(handle) = running {
             handle.shutdown().await;
-            let (users, receiving) = (
-                Arc::clone(&handle.inner.users),
-                Arc::clone(&handle.inner.snapshots.receiving),
-            );
+            let users = Arc::clone(&handle.inner.users);
+            let receiving = Arc::clone(&handle.inner.snapshots.receiving);
             drop(handle);
             while !users.wait(REPORT_INTERVAL).await {
                 tracing::warn!(%group, "a stopped replica is still in use, so its files stay as they are");

@@ -25,12 +25,14 @@ impl RaftNode {
     /// Copies a frozen replica's state for `child`, which must not be running. Tables are linked, not copied. Returns
     /// whether the child has a state. It has none if the parent was not frozen throughout.
     pub async fn copy_group(&self, parent: &GroupHandle, child: GroupId) -> Result<bool, Fault> {
-        let ((state, snapshots), parent) = (self.inner.starter.open_state(child).await?, parent.clone());
+        let (state, snapshots) = self.inner.starter.open_state(child).await?;
+        let parent = parent.clone();
         blocking(snapshots.blocking(), move || {
             if state.applied()?.is_some() {
                 return Ok(true);
             }
-            let (copy, was_frozen) = (snapshots.scratch()?, parent.is_frozen_for(child)?);
+            let copy = snapshots.scratch()?;
+            let was_frozen = parent.is_frozen_for(child)?;
             parent.inner.state.checkpoint(&copy)?;
             if !(was_frozen && parent.is_frozen_for(child)?) {
                 return snapshots.clean().map(|()| false);
@@ -53,14 +55,16 @@ impl RaftNode {
         fetch: impl FnOnce(PathBuf) -> F,
     ) -> Result<Result<(), E>, Fault> {
         let (state, snapshots) = self.inner.starter.open_state(group).await?;
-        let (mode, mut fetched) = (snapshots.blocking(), Ok(None));
+        let mode = snapshots.blocking();
+        let mut fetched = Ok(None);
         if state.applied()?.as_ref() != Some(&applied) {
             let emptied = Arc::clone(&snapshots);
             fetched = fetch(blocking(mode, move || emptied.scratch()).await?)
                 .await
                 .map(Some);
         }
-        let (is_fetched, from) = (fetched.is_ok(), fetched.as_mut().ok().and_then(Option::take));
+        let is_fetched = fetched.is_ok();
+        let from = fetched.as_mut().ok().and_then(Option::take);
         blocking(mode, move || {
             if let Some(from) = from {
                 state.replace(&from)?;

@@ -50,7 +50,8 @@ impl ForkCheck {
         if committed.is_none_or(fits) || request.vote.leader_id < vote.leader_id {
             return Ok(());
         }
-        let (group, leader) = (self.group, request.vote.leader_id.node_id);
+        let group = self.group;
+        let leader = request.vote.leader_id.node_id;
         let what = format!(
             "node {leader} leads group {group} without entries that this node has committed, so one of the two \
              follows a history that was rolled back; keep all disks, and see \"A rolled-back cluster\" in the manual"

@@ -125,10 +125,8 @@ impl ServedLink {
     ) -> Result<(), ServeError> {
         let mut timer = pin!(sleep_until(Instant::now()));
         loop {
-            let (is_complete, deadline) = (
-                self.unsent.is_complete,
-                self.unsent.deadline.filter(|_| !self.unsent.is_complete),
-            );
+            let is_complete = self.unsent.is_complete;
+            let deadline = self.unsent.deadline.filter(|_| !self.unsent.is_complete);
             if let Some(deadline) = deadline.filter(|deadline| *deadline != timer.deadline()) {
                 timer.as_mut().reset(deadline);
             }
@@ -153,7 +151,8 @@ impl ServedLink {
         };
         let frame = self.unsent.expect(parts.len());
         let is_shared = parts.iter().filter(|part| part.call.is_none()).count() > 1;
-        let (_sync, (placing, placed)) = (is_shared.then(|| (node.inner.defer_syncs)()), latch());
+        let _sync = is_shared.then(|| (node.inner.defer_syncs)());
+        let (placing, placed) = latch();
         for part in parts {
             let id = part.id;
             let is_accepted = match part.call {
@@ -173,7 +172,8 @@ impl ServedLink {
         if self.calls.len() >= CALLS_MAX {
             return false;
         }
-        let (node, from) = (node.clone(), self.from);
+        let node = node.clone();
+        let from = self.from;
         let call = async move {
             let body = node.handle_call(from, part.group, kind, part.body).await.ok();
             (frame, ResponsePart { id: part.id, body })

@@ -45,10 +45,12 @@ pub(super) async fn run(node: Weak<Inner>, log: Arc<dyn LogEngine>, config: Raft
     loop {
         ticks.tick().await;
         let Some(node) = node.upgrade() else { return };
-        let (groups, is_compacting) = (node.handles(), node.files.is_compacting());
+        let groups = node.handles();
+        let is_compacting = node.files.is_compacting();
         // Do not hold the node across the calls below: it must be droppable while its groups are busy.
         drop(node);
-        let (bytes, limit) = (log.disk_bytes(), config.log_disk_bytes_max);
+        let bytes = log.disk_bytes();
+        let limit = config.log_disk_bytes_max;
         let pinning = if is_compacting || bytes > limit {
             log.pinning_group()
         } else {
@@ -81,7 +83,8 @@ async fn maintain(group: &GroupHandle, pressure: LogPressure, config: &RaftConfi
     } else if wants_snapshot(group, &metrics, pressure, config) {
         request_snapshot(group, &metrics, pending).await;
     }
-    let (purged, applied) = (index(&metrics.purged), index(&metrics.last_applied));
+    let purged = index(&metrics.purged);
+    let applied = index(&metrics.last_applied);
     let meter = &group.inner.meter;
     if metrics.state.is_leader() && meter.pins().is_purge_deferred() {
         if pressure != LogPressure::Critical {

@@ -104,9 +104,11 @@ impl RaftNode {
     }
 
     fn with(parts: DynParts) -> Result<Self, StartError> {
-        let (log, config) = (parts.log.clone(), parts.config.clone());
+        let log = parts.log.clone();
+        let config = parts.config.clone();
         let links = Links::new(Arc::clone(&parts.transport), config.append_timeout);
-        let (rounds, deferred) = (Rounds::default(), log.clone());
+        let rounds = Rounds::default();
+        let deferred = log.clone();
         let defer_syncs: DeferSyncs = Arc::new(move || deferred.defer_syncs());
         let observer = Arc::clone(&parts.observer);
         let starter = Starter::new(parts, links.clone(), rounds.clone())?;

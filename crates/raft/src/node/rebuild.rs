@@ -26,10 +26,8 @@ impl RaftNode {
     /// Stops a replica, and durably marks its log as [abandoned](super::StoredLog::is_abandoned) by a recovery.
     pub async fn abandon_log(&self, group: GroupId, recovery: u32) -> Result<(), Fault> {
         self.stop_group(group).await;
-        let (mut log, vote) = (
-            self.inner.starter.open_log(group),
-            Vote::new(u64::from(recovery) * RECOVERY_STEP, 0),
-        );
+        let mut log = self.inner.starter.open_log(group);
+        let vote = Vote::new(u64::from(recovery) * RECOVERY_STEP, 0);
         let own = log.read_vote().await.map_err(rebuild_fault)?;
         if own.is_none_or(|own| own.leader_id < vote.leader_id) {
             log.save_vote(&vote).await.map_err(rebuild_fault)?;
@@ -47,7 +45,8 @@ impl RaftNode {
     ) -> Result<bool, Fault> {
         let (state, snapshots) = self.inner.starter.open_state(group).await?;
         first_state::inherit(group, &*state)?;
-        let (opened, unobserved) = (Arc::clone(&state), Arc::new(|_: GroupId, _: &[Effect]| ()));
+        let opened = Arc::clone(&state);
+        let unobserved = Arc::new(|_: GroupId, _: &[Effect]| ());
         let (mut machine, _) = StateMachine::new(
             group,
             machine,

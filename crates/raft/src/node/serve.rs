@@ -136,7 +136,8 @@ impl RaftNode {
         body: Bytes,
     ) -> Result<Bytes, ServeError> {
         let handle = self.serving(group)?;
-        let (raft, origin) = (&handle.inner.raft, MessageOrigin::new(from, &handle));
+        let raft = &handle.inner.raft;
+        let origin = MessageOrigin::new(from, &handle);
         match kind {
             CallKind::Vote => {
                 let request = origin.check_candidate(&body, &handle).await?;

@@ -131,10 +131,8 @@ async fn each_request_of_a_frame_is_checked_by_itself() {
     frames
         .unbounded_send(encode_requests(&Vec::from_iter(parts)))
         .unwrap();
-    let (mut answers, mut served) = (
-        node.handle_append_stream(PEER, ALL_GROUPS, queued).unwrap(),
-        Vec::new(),
-    );
+    let mut answers = node.handle_append_stream(PEER, ALL_GROUPS, queued).unwrap();
+    let mut served = Vec::new();
     while served.len() < 5 {
         let parts = decode_responses(&answers.next().await.unwrap().unwrap()).unwrap();
         served.extend(parts.into_iter().map(|part| (part.id, part.body.is_some())));

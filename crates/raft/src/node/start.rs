@@ -94,10 +94,12 @@ impl Starter {
     /// Opens the state and the snapshots of a group that does not run.
     pub(super) fn open_state(&self, group: GroupId) -> BoxFuture<'_, Result<OpenedState, Fault>> {
         let states = Arc::clone(&self.parts.states);
-        let (rows, groups) = (self.parts.config.cached_rows, self.parts.config.initial_groups);
+        let rows = self.parts.config.cached_rows;
+        let groups = self.parts.config.initial_groups;
         Box::pin(async move {
             let state = self.open(move || states.open_slot(group, rows, groups)).await?;
-            let (root, blocking) = (state.snapshot_dir(), self.parts.blocking);
+            let root = state.snapshot_dir();
+            let blocking = self.parts.blocking;
             let snapshots = self.open(move || Snapshots::open(root, blocking)).await?;
             Ok((state, Arc::new(snapshots)))
         })
@@ -123,7 +125,8 @@ impl Starter {
 
     /// Deletes the entries and files of a group that does not run.
     pub(super) fn delete(&self, group: GroupId) -> BoxFuture<'_, Result<(), Fault>> {
-        let (log, states) = (self.open_log(group), Arc::clone(&self.parts.states));
+        let log = self.open_log(group);
+        let states = Arc::clone(&self.parts.states);
         Box::pin(async move {
             // The log first: a state without a log can be opened, but a purged log without a state cannot.
             log.clear()
@@ -154,7 +157,8 @@ impl Starter {
             usage.clone(),
         )?;
         let mut log = LogStore::new(group, self.parts.log.clone(), usage);
-        let (meter, tombstone) = (log.meter(), Tombstone::new(log.tombstone()?));
+        let meter = log.meter();
+        let tombstone = Tombstone::new(log.tombstone()?);
         recovery::reconcile(&mut log, &state_machine).await?;
         let leadership = watch::Sender::default();
         let network = self.network(group, &meter, leadership.subscribe());
@@ -206,13 +210,11 @@ impl Starter {
         tombstone: &Tombstone,
     ) -> Result<GroupRaft, Fault> {
         let enable_elect = !tombstone.forbids_campaign();
-        let (group, config) = (
-            network.group,
-            Arc::new(openraft::Config {
-                enable_elect,
-                ..(*self.openraft).clone()
-            }),
-        );
+        let group = network.group;
+        let config = Arc::new(openraft::Config {
+            enable_elect,
+            ..(*self.openraft).clone()
+        });
         let started = GroupRaft::new(self.parts.id.0, config, network, log, state_machine).await;
         started.map_err(|fatal: Fatal<TypeConfig>| {
             Fault::broken(format!("group {group} failed to start: {fatal}"))
@@ -232,7 +234,8 @@ impl Starter {
         // A round that outlasts the election timeout has lost its leader.
         let (barrier, confirmer) =
             Barrier::new(raft.clone(), &network, &self.rounds, config.election_timeout_min);
-        let (leadership, leader_contact) = (leadership_tx.subscribe(), LeaderContact::default());
+        let leadership = leadership_tx.subscribe();
+        let leader_contact = LeaderContact::default();
         let tasks = TaskSet::default();
         tasks.spawn(confirmer.run());
         tasks.spawn(campaign_at_startup(

@@ -122,13 +122,11 @@ impl Place {
     ) -> oneshot::Receiver<Turn> {
         let (turn, granted) = oneshot::channel();
         self.rounds.change(|agenda| {
-            let (seat, ticket) = (
-                &mut agenda.seats[self.seat],
-                Ticket {
-                    work: self.work,
-                    turn,
-                },
-            );
+            let seat = &mut agenda.seats[self.seat];
+            let ticket = Ticket {
+                work: self.work,
+                turn,
+            };
             if agenda.is_stopped || matches!(seat, Seat::Closed) {
                 return;
             }

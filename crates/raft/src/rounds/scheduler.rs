@@ -27,7 +27,8 @@ pub(crate) struct Scheduler {
 
 impl Scheduler {
     pub(crate) async fn run(self) {
-        let (mut spacing, mut wait) = (Spacing::default(), None);
+        let mut spacing = Spacing::default();
+        let mut wait = None;
         loop {
             self.rounds.until_ready(0).await;
             if let Some(Wait { callers, deadline }) = wait
@@ -38,7 +39,8 @@ impl Scheduler {
             {
                 spacing.note_timeout();
             }
-            let (started, (running, ended)) = (Instant::now(), latch());
+            let started = Instant::now();
+            let (running, ended) = latch();
             let served = self.start(running).await;
             // A slow group or a distant peer must not hold up the others.
             let overdue = async {

@@ -30,7 +30,8 @@ fn started() -> Rounds {
 /// Returns the start and size of the turns for callers that arrive at these times. A turn takes 4 ms, and at most
 /// four callers.
 async fn turns(rounds: &Rounds, group: u32, arrivals_ms: &[u32]) -> Vec<(u128, usize)> {
-    let (origin, (sender, mut callers)) = (Instant::now(), rounds.queue(Work::Proposal(GroupId(group)), 64));
+    let origin = Instant::now();
+    let (sender, mut callers) = rounds.queue(Work::Proposal(GroupId(group)), 64);
     let arrive = async move {
         for at in arrivals_ms {
             sleep_until(origin + *at * MS).await;
@@ -38,7 +39,9 @@ async fn turns(rounds: &Rounds, group: u32, arrivals_ms: &[u32]) -> Vec<(u128, u
         }
         sleep(100 * MS).await;
     };
-    let (mut turn, mut ready, mut turns) = (Turn::default(), Vec::new(), Vec::new());
+    let mut turn = Turn::default();
+    let mut ready = Vec::new();
+    let mut turns = Vec::new();
     let serve = async {
         while let Some(next) = callers.collect(turn, &mut ready, 4).await {
             turn = next;
@@ -72,7 +75,8 @@ async fn a_shared_round_is_followed_by_a_wait_for_its_callers() {
 async fn a_steady_load_waits_in_few_rounds() {
     // Three callers arrive during each round.
     let arrivals = Vec::from_iter((0..400).filter(|ms| ms % 4 != 0));
-    let (origin, rounds) = (Instant::now(), started());
+    let origin = Instant::now();
+    let rounds = started();
     let (sender, mut callers) = rounds.queue(Work::Proposal(GroupId(1)), 64);
     tokio::spawn(async move {
         for at in arrivals {
@@ -80,7 +84,9 @@ async fn a_steady_load_waits_in_few_rounds() {
             sender.try_send(()).unwrap();
         }
     });
-    let (mut turn, mut idle, mut waits) = (Turn::default(), Instant::now(), 0);
+    let mut turn = Turn::default();
+    let mut idle = Instant::now();
+    let mut waits = 0;
     while let Some(next) = callers.collect(turn, &mut Vec::new(), 64).await {
         turn = next;
         drop(turn.placing());
@@ -95,7 +101,8 @@ async fn a_steady_load_waits_in_few_rounds() {
 #[tokio::test(start_paused = true)]
 async fn the_wait_follows_twice_the_duration_of_a_round() {
     for (duration, interval) in [(MS, 2 * MS), (3 * MS, 6 * MS), (5 * MS, INTERVAL_MAX)] {
-        let (mut spacing, mut waited) = (spacing::Spacing::default(), Duration::ZERO);
+        let mut spacing = spacing::Spacing::default();
+        let mut waited = Duration::ZERO;
         for _ in 0..100 {
             let started = Instant::now();
             sleep(duration).await;

@@ -36,7 +36,8 @@ pub(crate) fn snapshot_chunks(
 pub(crate) fn paced(chunks: BoxStream<'static, Piece>, bytes_per_s: u64) -> BoxStream<'static, Piece> {
     let mut due = Instant::now();
     let delayed = chunks.then(move |chunk| {
-        let (at, bytes) = (due, chunk.as_ref().map_or(0, Bytes::len));
+        let at = due;
+        let bytes = chunk.as_ref().map_or(0, Bytes::len);
         // A pause earns only enough credit to make up for the timer's resolution.
         let earliest = Instant::now().checked_sub(Duration::from_millis(10));
         due = earliest.map_or(due, |earliest| due.max(earliest))

@@ -95,7 +95,8 @@ impl StateMachine {
 
     fn apply_batch(&mut self, batch: Vec<Item>) -> Result<(), Fault> {
         let (entries, responders): (Vec<Entry>, Vec<_>) = batch.into_iter().unzip();
-        let (mut outcome, started) = (Outcome::default(), Instant::now());
+        let mut outcome = Outcome::default();
+        let started = Instant::now();
         self.state.commit(&mut |view| {
             outcome = Outcome::default();
             let mut txn = Txn::new(view);

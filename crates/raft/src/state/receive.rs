@@ -84,7 +84,8 @@ impl Transfer {
         match &mut self.incoming {
             Some(incoming) => Ok(incoming),
             none => {
-                let (root, name) = (self.snapshots.root(), self.snapshots.arriving_name());
+                let root = self.snapshots.root();
+                let name = self.snapshots.arriving_name();
                 let manifest = std::mem::take(&mut self.manifest);
                 let started = Incoming::start(root, &name, &manifest, SNAPSHOT_BYTES_MAX);
                 Ok(none.insert(started.map_err(refused)?))

@@ -184,7 +184,8 @@ impl<V: StateView> StateView for CachedView<'_, V> {
             let mut shard = self.cache.shard(&short);
             // Under the lock: a commit that starts after this test still finds the entry.
             if self.cache.started.load(Ordering::SeqCst) == self.commits {
-                let (value, since) = (value.as_deref().map(Box::from), self.commits);
+                let value = value.as_deref().map(Box::from);
+                let since = self.commits;
                 shard.old.remove(&short);
                 shard.insert(short, Entry { value, since }, rows_max);
             }

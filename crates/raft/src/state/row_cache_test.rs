@@ -50,7 +50,8 @@ impl StateView for Snapshot<'_> {
 
 #[test]
 fn a_small_row_is_read_once_and_tracks_commits() {
-    let (cache, stored) = (RowCache::default(), Stored::default());
+    let cache = RowCache::default();
+    let stored = Stored::default();
     let large = Some(vec![3; VALUE_BYTES_MAX + 1]);
     for (value, reads) in [
         (None, 1),
@@ -67,7 +68,9 @@ fn a_small_row_is_read_once_and_tracks_commits() {
 
 #[test]
 fn only_commands_add_a_row_with_an_id() {
-    let (cache, stored, key) = (RowCache::default(), Stored::default(), [7; 17]);
+    let cache = RowCache::default();
+    let stored = Stored::default();
+    let key = [7; 17];
     stored.get(&cache, &key);
     cache.for_commands(|| stored.view()).get(&key).unwrap();
     stored.get(&cache, &key);
@@ -76,7 +79,8 @@ fn only_commands_add_a_row_with_an_id() {
 
 #[test]
 fn the_cache_is_bounded_and_keeps_a_row_that_is_read() {
-    let (cache, stored) = (RowCache::default(), Stored::default());
+    let cache = RowCache::default();
+    let stored = Stored::default();
     for key in 0..4 * ROWS_MIN {
         stored.get(&cache, &key.to_be_bytes());
         stored.get(&cache, b"hot");
@@ -92,7 +96,8 @@ fn the_cache_is_bounded_and_keeps_a_row_that_is_read() {
 
 #[test]
 fn a_commit_reaches_a_row_of_the_old_generation() {
-    let (cache, stored) = (RowCache::default(), Stored::default());
+    let cache = RowCache::default();
+    let stored = Stored::default();
     stored.get(&cache, &[7]);
     for key in 0..ROWS_MIN {
         stored.get(&cache, &key.to_be_bytes());
@@ -106,7 +111,8 @@ fn a_commit_reaches_a_row_of_the_old_generation() {
 
 #[test]
 fn a_failed_commit_leaves_nothing_in_the_cache() {
-    let (cache, stored) = (RowCache::default(), Stored::default());
+    let cache = RowCache::default();
+    let stored = Stored::default();
     stored.get(&cache, &[7]);
     let failed = cache.commit([(vec![7], Some(vec![1]))].into(), |_| {
         Err(Fault::broken("no space"))

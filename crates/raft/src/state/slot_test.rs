@@ -129,8 +129,10 @@ fn the_first_rewrite_after_a_restart_is_full() {
 
 #[test]
 fn the_first_rewrite_after_a_snapshot_install_is_full() {
-    let (sender_dir, dir) = (TempDir::new().unwrap(), TempDir::new().unwrap());
-    let (sender, slot) = (open(&sender_dir, GROUP), open(&dir, GROUP));
+    let sender_dir = TempDir::new().unwrap();
+    let dir = TempDir::new().unwrap();
+    let sender = open(&sender_dir, GROUP);
+    let slot = open(&dir, GROUP);
     leave_obsolete(&sender, b"deleted value");
     let received = dir.path().join("received");
     sender.checkpoint(&received).unwrap();
@@ -160,11 +162,13 @@ fn a_split_halves_the_row_cache() {
 
     let dir = TempDir::new().unwrap();
     let slot = open(&dir, GROUP).with_cached_rows(1_000, 4);
-    let (child, shards) = (GroupId(5), ShardRange::new(0, 63).unwrap());
+    let child = GroupId(5);
+    let shards = ShardRange::new(0, 63).unwrap();
     let freeze = data::encode_operation(&Operation::Split(SplitStep::Freeze { child, shards }));
     let mut sizes = Vec::new();
     slot.with_view(&mut |view| {
-        let (mut txn, command) = (Txn::new(view), data::encode_command([&freeze[..]].into_iter()));
+        let mut txn = Txn::new(view);
+        let command = data::encode_command([&freeze[..]].into_iter());
         sizes.push(slot.cache_size(&txn).unwrap());
         DataMachine
             .apply(&mut txn, eunoe_types::LogPosition::default(), &command)

@@ -24,7 +24,8 @@ struct SingleNode {
 
 async fn single() -> SingleNode {
     let dir = TempDir::new().unwrap();
-    let (log, states) = (MemLog::new(), MemStates::new(dir.path().to_owned()));
+    let log = MemLog::new();
+    let states = MemStates::new(dir.path().to_owned());
     let parts = NodeParts {
         id: NodeId(1),
         config: config(),
@@ -113,7 +114,8 @@ async fn malformed_messages_are_rejected_and_change_nothing() {
     let cluster = Cluster::start(1, config()).await;
     let raft = &cluster.member(1).raft;
     let term = cluster.group(1).leadership().term;
-    let (from, nonsense) = (NodeId(2), Bytes::from_static(b"\x01nonsense"));
+    let from = NodeId(2);
+    let nonsense = Bytes::from_static(b"\x01nonsense");
     for kind in [
         CallKind::Vote,
         CallKind::PreVote,

@@ -249,7 +249,8 @@ async fn a_follower_confirms_its_own_read_where_two_are_a_majority() {
             .filter(|id| ![leader, follower].contains(id));
         others.for_each(|id| cluster.isolate(id));
         let heartbeats = || cluster.net.calls(leader, follower, CallKind::Heartbeat);
-        let (before, started) = (heartbeats(), Instant::now());
+        let before = heartbeats();
+        let started = Instant::now();
         if is_confirmed {
             for _ in 0..100 {
                 assert_eq!(cluster.read(follower).await, [1]);
@@ -315,7 +316,8 @@ async fn reads_do_not_block_an_election_after_a_failed_transfer() {
     cluster.acknowledge(&[1, 2, 3], 1, 50).await;
     cluster.assert_all_contain([1]).await;
     let old = cluster.leader().await;
-    let (group, successor) = (cluster.group(old), 1 + old % 3);
+    let group = cluster.group(old);
+    let successor = 1 + old % 3;
     // The leader knows that the successor has caught up only once it has acknowledged.
     eventually("all have caught up", || {
         group.status().replication.iter().all(|peer| peer.lag == 0)
@@ -345,7 +347,8 @@ async fn a_leader_that_cannot_be_called_transfers_leadership_and_learns_the_resu
     cluster.acknowledge(&[1, 2, 3], 1, 50).await;
     cluster.assert_all_contain([1]).await;
     let old = cluster.leader().await;
-    let (group, successor) = (cluster.group(old), 1 + old % 3);
+    let group = cluster.group(old);
+    let successor = 1 + old % 3;
     cluster.net.refuse_calls_to(old);
     group.transfer_leader(NodeId(successor), TIMEOUT).await.unwrap();
     assert!(!group.leadership().is_leader);
@@ -363,7 +366,8 @@ async fn a_node_that_defers_elections_runs_only_if_no_other_node_wins() {
     let old = cluster.leader().await;
     let deferring = 1 + old % 3;
     let other = 1 + deferring % 3;
-    let (group, since) = (cluster.group(deferring), Some(tokio::time::Instant::now()));
+    let group = cluster.group(deferring);
+    let since = Some(tokio::time::Instant::now());
     // Only the deferring node gets this entry, so the other one cannot win.
     cluster.net.isolate(old, [other]);
     cluster.acknowledge(&[old, deferring], 2, 50).await;

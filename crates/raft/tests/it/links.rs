@@ -37,7 +37,8 @@ async fn until_linked(cluster: &MemCluster, (leader, follower): (u64, u64), numb
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_link_that_stops_answering_is_replaced() {
-    let (cluster, mut number) = (MemCluster::start(3, config()).await, 0);
+    let cluster = MemCluster::start(3, config()).await;
+    let mut number = 0;
     let leader = cluster.leader().await;
     let follower = 1 + leader % 3;
     until_linked(&cluster, (leader, follower), &mut number).await;

@@ -167,7 +167,8 @@ async fn a_new_node_gets_a_snapshot_and_starts_from_it_after_a_crash_on<S: State
 /// then a log purge beyond it would have been requested. Returns the next number.
 async fn write_until_newer_snapshots(cluster: &Cluster<MemStates>, newest: u64) -> u64 {
     let busy = async {
-        let (mut newer, mut number) = (BTreeSet::new(), 40);
+        let mut newer = BTreeSet::new();
+        let mut number = 40;
         while newer.len() < 3 {
             cluster.acknowledge(&[1], number, 20_000).await;
             number += 1;

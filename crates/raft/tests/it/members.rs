@@ -139,7 +139,8 @@ async fn a_group_is_initialised_once_and_voter_counts_are_bounded() {
 async fn unresponsive_voters_do_not_count_in_a_removal_check() {
     let cluster = Cluster::start(3, config()).await;
     let leader = cluster.leader().await;
-    let (unresponsive, other) = (1 + leader % 3, 1 + (leader + 1) % 3);
+    let unresponsive = 1 + leader % 3;
+    let other = 1 + (leader + 1) % 3;
     cluster.isolate(unresponsive);
     let group = cluster.group(leader);
     let allowed = |id| Removal {

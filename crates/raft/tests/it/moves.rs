@@ -64,7 +64,8 @@ async fn a_deletion_ends_the_wait_of_a_holder_and_ignores_a_weak_handle() {
 async fn a_recreated_replica_does_not_elect_one_that_missed_its_removal() {
     let mut cluster = MemCluster::start(3, config()).await;
     let leader = cluster.leader().await;
-    let (moved, stale) = (1 + leader % 3, 1 + (leader + 1) % 3);
+    let moved = 1 + leader % 3;
+    let stale = 1 + (leader + 1) % 3;
     cluster.assert_all_contain([]).await;
     cluster.crash(stale).await;
     cluster.acknowledge(&[leader, moved], 1, 100).await;
@@ -106,7 +107,8 @@ async fn a_recreated_replica_does_not_elect_itself_from_an_old_membership() {
 async fn a_node_that_the_table_does_not_list_gets_no_vote_from_a_replica_that_still_lists_it() {
     let mut cluster = MemCluster::start(3, config()).await;
     let leader = cluster.leader().await;
-    let (former, other) = (1 + leader % 3, 1 + (leader + 1) % 3);
+    let former = 1 + leader % 3;
+    let other = 1 + (leader + 1) % 3;
     cluster.assert_all_contain([]).await;
     cluster
         .member(other)

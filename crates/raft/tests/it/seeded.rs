@@ -39,8 +39,10 @@ impl Trace {
 
     /// Records every change of `group` on `node` until it stops.
     fn follow(&self, node: u64, group: &GroupHandle) {
-        let (trace, id) = (self.clone(), group.id());
-        let (mut applied, mut leadership) = (group.watch_applied(), group.watch_leadership());
+        let trace = self.clone();
+        let id = group.id();
+        let mut applied = group.watch_applied();
+        let mut leadership = group.watch_leadership();
         tokio::spawn(async move {
             loop {
                 tokio::select! {

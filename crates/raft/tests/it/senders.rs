@@ -26,7 +26,8 @@ fn append(term: u64, sender: u64) -> Bytes {
 
 /// Asserts that `to` refuses every kind of message in which `sender` campaigns or leads.
 async fn assert_refused(cluster: &Cluster, sender: u64, to: u64) {
-    let (raft, from) = (&cluster.member(to).raft, NodeId(sender));
+    let raft = &cluster.member(to).raft;
+    let from = NodeId(sender);
     // The candidate claims a log that ends in term 100, and a transfer, which overrides the leader's lease.
     let candidate = message(TERM, sender, &[0, 1, 100, 1, 100, 1]);
     let transfer = message(TERM, sender, &[1, u8::try_from(to).unwrap(), 0]);

@@ -37,8 +37,10 @@ async fn open(id: u64, net: &Arc<Net>, dir: &TempDir) -> (RaftNode, GroupHandle)
 
 #[tokio::test(start_paused = true)]
 async fn an_unreachable_peer_is_retried_about_once_a_second() {
-    let (net, dir) = (Arc::<Net>::default(), TempDir::new().unwrap());
-    let (first, second) = (open(1, &net, &dir).await, open(2, &net, &dir).await);
+    let net = Arc::<Net>::default();
+    let dir = TempDir::new().unwrap();
+    let first = open(1, &net, &dir).await;
+    let second = open(2, &net, &dir).await;
     let members = [1, 2, ABSENT].map(|id| (NodeId(id), peer(id)));
     first.1.initialize(members.into()).await.unwrap();
     let groups = [first.1, second.1];
@@ -46,7 +48,8 @@ async fn an_unreachable_peer_is_retried_about_once_a_second() {
     let mut attempts = Vec::new();
     for _ in 0..3 {
         let stream_count = || net.streams(1, ABSENT) + net.streams(2, ABSENT);
-        let (before, mut stored) = (stream_count(), 0);
+        let before = stream_count();
+        let mut stored = 0;
         for _ in 0..100 {
             for group in &groups {
                 number += 1;

@@ -173,10 +173,8 @@ impl AccountabilityService {
         let rules = self.gate.rules(tenant)?;
         let policy = rules.settings.policy.as_ref();
         let new = validated(given, policy).map_err(|error| error.within("document"))?;
-        let (name, existing) = (
-            RecordName::new(Collection::Document, tenant, id),
-            self.documents(tenant)?,
-        );
+        let name = RecordName::new(Collection::Document, tenant, id);
+        let existing = self.documents(tenant)?;
         if let Some(known) = existing.iter().find(|it| it.id == hex::encode(id)) {
             let is_retry = (known.kind, &known.sha256, &known.party) == (new.kind, &new.sha256, &new.party);
             return is_retry
@@ -241,7 +239,8 @@ impl AccountabilityService {
         (name, expected): (RecordName, Expected),
         document: &Document,
     ) -> ApiResult<()> {
-        let (tenant, salt) = (name.owner, random_id()?);
+        let tenant = name.owner;
+        let salt = random_id()?;
         let stored = StoredDocument {
             document: Some(document.clone()),
             salt: salt.to_vec().into(),

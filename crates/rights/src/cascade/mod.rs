@@ -120,7 +120,8 @@ pub(crate) struct Survey {
 /// Scans the conversations in use of a person's keys.
 pub(crate) async fn survey(groups: &Groups, people: &[Kid]) -> Result<Survey, Fault> {
     let scan = async |group: DataGroup<'_>| {
-        let (mut part, is_current) = (Survey::default(), group.barrier(DATA_TIMEOUT).await.is_ok());
+        let mut part = Survey::default();
+        let is_current = group.barrier(DATA_TIMEOUT).await.is_ok();
         match survey_group(groups, group, people, &mut part).await {
             Ok(coverage) => part.coverage = is_current.then_some(coverage),
             Err(error) => error.fault.map_or(Ok(()), Err)?,
@@ -149,7 +150,8 @@ async fn survey_group(
     people: &[Kid],
     survey: &mut Survey,
 ) -> ApiResult<Coverage> {
-    let (mut coverage, mut seen) = (Coverage::default(), HashSet::new());
+    let mut coverage = Coverage::default();
+    let mut seen = HashSet::new();
     for person in people.iter().copied() {
         let mut conversations = Conversations::within(groups, group.shards(), person);
         while let Some((id, row)) = conversations.next().await? {
@@ -230,7 +232,8 @@ impl ErasureCascade {
 
     /// Makes the target adopt what its erasure must cover, and records the messages that it will redact.
     async fn widen(&self, request: &RequestErasure, survey: Survey, others: &[Kid]) -> ApiResult<()> {
-        let (groups, target) = (&*self.context.groups, request.target);
+        let groups = &*self.context.groups;
+        let target = request.target;
         let is_other_name = |kid: &&Kid| **kid != target && !request.same_name_keys.contains(kid);
         let mut adoptions: Vec<(Kid, Kid)> = others
             .iter()

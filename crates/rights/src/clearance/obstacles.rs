@@ -22,7 +22,8 @@ use super::Clearance;
 pub(crate) fn open_cases(records: Records<'_>, tenant: Kid, kids: &[Kid]) -> ApiResult<Vec<[u8; 16]>> {
     let mut open = Vec::new();
     for kid in kids {
-        let (prefix, mut after) = (RecordName::new(Collection::CaseText, *kid, []), None);
+        let prefix = RecordName::new(Collection::CaseText, *kid, []);
+        let mut after = None;
         while let page @ [.., (last, _)] = &records.rows(&prefix, after.as_ref(), limits::PAGE_MAX)?[..] {
             for id in page
                 .iter()
@@ -127,7 +128,8 @@ impl<'a> Clearance<'a> {
 
     /// Returns those who are restricted among a conversation's visitors, and the owners of its content under a key.
     pub(crate) async fn restricted_in(&self, id: ConversationId, under: Kid) -> ApiResult<Vec<Kid>> {
-        let (mut owners, mut known) = (BTreeSet::new(), Some(KeyCounts::default()));
+        let mut owners = BTreeSet::new();
+        let mut known = Some(KeyCounts::default());
         while let Some(counts) = known {
             let keys = self.groups.of(&id).ask(KeysAfter(id, counts)).await?;
             let visitors = keys
@@ -151,7 +153,8 @@ impl<'a> Clearance<'a> {
 
     /// Whether erasing a person would end an objection, a case or a link, or lose a name in the access ledger.
     pub(super) async fn has_open_right(&self, kid: Kid) -> ApiResult<bool> {
-        let (records, status) = (self.records()?, self.status(kid)?);
+        let records = self.records()?;
+        let status = self.status(kid)?;
         let mut states = status.purposes.iter().map(permit::state);
         Ok(!status.review_case_id.is_empty()
             || states.any(|state| matches!(state, PurposeState::Objected | PurposeState::ObjectionUpheld))

@@ -110,7 +110,8 @@ impl DeskService {
         let ConversationState::Closed(closed) = self.chat.rows(&cached.id).await?.head.state else {
             return self.chat.changed_view(target.0, caller, &cached, target.2).await;
         };
-        let (now, control) = (self.context.groups.clock().date()?, self.context.groups.control());
+        let now = self.context.groups.clock().date()?;
+        let control = self.context.groups.control();
         // A shorter rule may take effect within the margin.
         let soon = TimeMs(now.0 + REOPEN_MARGIN_MS);
         let periods = control
@@ -122,10 +123,8 @@ impl DeskService {
         }
         if self.gate.rules(cached.tenant())?.settings.policy.is_some() {
             // Its idle period starts again.
-            let (records, name) = (
-                self.context.records(),
-                RecordName::new(Collection::Unused, cached.id.kid(), []),
-            );
+            let records = self.context.records();
+            let name = RecordName::new(Collection::Unused, cached.id.kid(), []);
             let mark = Unused {
                 since_ms: now.0,
                 activity: 0,
@@ -174,10 +173,8 @@ impl DeskService {
         agent: Option<String>,
         remove_previous: bool,
     ) -> ApiResult<ConversationView> {
-        let (cached, kind) = (
-            self.changeable(target, &Reader::Tenant, agent.is_none()).await?,
-            ParticipantKind::Agent,
-        );
+        let cached = self.changeable(target, &Reader::Tenant, agent.is_none()).await?;
+        let kind = ParticipantKind::Agent;
         let joiner = match agent {
             Some(subject) => Some(
                 self.joiner(target, &cached, ("assignee", Person { subject, kind }))
@@ -209,10 +206,8 @@ impl DeskService {
         cached: &CachedConversation,
         (field, mut person): (&str, Person),
     ) -> ApiResult<(Kid, Vec<u8>)> {
-        let (tenant, rules) = (
-            self.context.known_tenant(tenant).await?,
-            self.gate.rules(cached.tenant())?,
-        );
+        let tenant = self.context.known_tenant(tenant).await?;
+        let rules = self.gate.rules(cached.tenant())?;
         self.gate.respell(&tenant, &rules, field, &mut person.subject)?;
         let member = self
             .gate

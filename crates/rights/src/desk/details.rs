@@ -157,12 +157,11 @@ impl DeskService {
         change: &UpdateConversationRequest,
     ) -> ApiResult<(Arc<CachedConversation>, Option<(String, String)>)> {
         let cached = self.changeable(target, &Reader::Tenant, false).await?;
-        let (records, id) = (self.context.records(), &cached.id);
+        let records = self.context.records();
+        let id = &cached.id;
         let mut loss = Loss::start(records.groups, id).await?;
-        let (prefix, rules) = (
-            Permitted::for_write(details_name(id)),
-            self.gate.rules(cached.tenant())?,
-        );
+        let prefix = Permitted::for_write(details_name(id));
+        let rules = self.gate.rules(cached.tenant())?;
         let stored = stored_details(
             records,
             &prefix,
@@ -172,7 +171,8 @@ impl DeskService {
         if change.only_if_unset && self.were_set(&cached, target.2, change, &stored).await? {
             return Ok((cached, None));
         }
-        let (mut change, mut old) = (masked(change, Masking::of(&rules, [target.2]))?, merged(&stored));
+        let mut change = masked(change, Masking::of(&rules, [target.2]))?;
+        let mut old = merged(&stored);
         if change.only_if_unset {
             let journal = self.chat.journal(&cached);
             leave_out(
@@ -255,7 +255,8 @@ impl DeskService {
         change: &UpdateConversationRequest,
         new: &Details,
     ) -> ApiResult<Vec<RecordWrite>> {
-        let (records, own) = (self.context.records(), stored.iter().find(|it| it.name == name));
+        let records = self.context.records();
+        let own = stored.iter().find(|it| it.name == name);
         let first = Details {
             has_only_title: true,
             ..Details::default()

@@ -63,7 +63,8 @@ pub(super) struct Inbox {
 
 impl Inbox {
     pub(super) fn new(tenant: &TenantId, caller: &Caller, filter: Option<InboxFilter>) -> ApiResult<Self> {
-        let (reader, filter) = (caller.reader()?, filter.unwrap_or_default());
+        let reader = caller.reader()?;
+        let filter = filter.unwrap_or_default();
         bounded(
             "filter.purpose",
             &filter.purpose,
@@ -158,11 +159,9 @@ impl DeskService {
         inbox: &Inbox,
         id: &ConversationId,
     ) -> ApiResult<Option<InboxEntry>> {
-        let (filter, rows, sight) = (
-            &inbox.filter,
-            self.chat.rows(id).await?,
-            self.chat.sight(id, Viewer::TENANT).await?,
-        );
+        let filter = &inbox.filter;
+        let rows = self.chat.rows(id).await?;
+        let sight = self.chat.sight(id, Viewer::TENANT).await?;
         let tenant = self.context.known_tenant(&inbox.tenant_id).await?;
         let mut assignee = sight
             .desk
@@ -251,7 +250,8 @@ impl DeskService {
             None => None,
         };
         let marker = sight.shown(Seq(marker.map_or(0, |it| it.value.seq)));
-        let (mut next, mut is_counting) = (entry.conversation.head, true);
+        let mut next = entry.conversation.head;
+        let mut is_counting = true;
         let mut left = SOUGHT_MAX;
         for rows in BATCHES {
             let query = OlderMessages {

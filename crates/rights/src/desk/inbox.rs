@@ -79,10 +79,8 @@ impl DeskService {
         caller: &Caller,
         request: ListInboxRequest,
     ) -> ApiResult<InboxPage> {
-        let (size, before) = (
-            page_size(request.page_size)?.min(PAGE_MAX),
-            decode_place(&request.page_token)?,
-        );
+        let size = page_size(request.page_size)?.min(PAGE_MAX);
+        let before = decode_place(&request.page_token)?;
         let inbox = Inbox::new(tenant_id, caller, request.filter)?;
         self.context.quota.take(tenant_id, 1)?;
         self.context.known_tenant(tenant_id).await?;
@@ -106,10 +104,8 @@ impl DeskService {
             }
         };
         let groups = &*self.context.groups;
-        let (mut activities, mut bytes) = (
-            Activities::new(groups, &owners, before.map(|(time, id, _)| (time, id))),
-            0,
-        );
+        let mut activities = Activities::new(groups, &owners, before.map(|(time, id, _)| (time, id)));
+        let mut bytes = 0;
         for scanned in 1.. {
             let Some(activity) = activities.next(groups).await? else {
                 break;

@@ -82,7 +82,8 @@ impl DeskService {
     }
 
     async fn last_changes(&self) -> ApiResult<Option<Vec<u64>>> {
-        let (groups, mut statuses) = (&self.context.groups, Err(RemoteError::Split.into()));
+        let groups = &self.context.groups;
+        let mut statuses = Err(RemoteError::Split.into());
         while statuses.as_ref().is_err_and(QueryError::is_split) {
             statuses = try_join_all(
                 by_id(groups, &mut Vec::new())

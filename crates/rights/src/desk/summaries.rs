@@ -45,7 +45,8 @@ impl DeskService {
             .chat
             .activities(&tenant, (&request.subject, &request.purpose), true, token)
             .await?;
-        let (mut entries, mut bytes) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut bytes = 0;
         while let Some(activity) = activities.pop() {
             if let Some(entry) = self
                 .summary((&tenant, &person), caller, activity, request)

@@ -20,7 +20,8 @@ impl DeskService {
         wanted: &str,
         stored: &str,
     ) -> ApiResult<()> {
-        let (groups, id) = (&*self.context.groups, &cached.id);
+        let groups = &*self.context.groups;
+        let id = &cached.id;
         self.context.barrier_of(groups.of(id)).await?;
         let mut loss = Loss::start(groups, id).await?;
         let old = self.chat.first_title(id).await?.ok_or_else(ApiError::erased)?;

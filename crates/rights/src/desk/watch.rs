@@ -277,7 +277,8 @@ impl Watch {
     /// Advances through the erasures and changes of status, and returns the conversations that they affect. If
     /// those are not all known, it asks for a reload.
     async fn affected(&mut self, changes: &mut InboxChanges) -> ApiResult<Vec<ConversationId>> {
-        let (groups, tenant) = (&self.desk.context.groups, self.tenant);
+        let groups = &self.desk.context.groups;
+        let tenant = self.tenant;
         let now = self.desk.watch_position(tenant, self.position.changes.clone())?;
         self.desk
             .context
@@ -292,7 +293,8 @@ impl Watch {
             Ok::<_, Fault>((erasures, control::rule_changes(view, old.rule_change)?))
         })??;
         changes.reload = new > BATCH || owners.is_none();
-        let (mut ids, mut people) = (Vec::new(), BTreeSet::new());
+        let mut ids = Vec::new();
+        let mut people = BTreeSet::new();
         for (_, row) in erasures.into_iter().take(new) {
             match row.kind == KeyKind::Conv.tag() {
                 true => ids.push(ConversationId(row.target.0)),
@@ -335,10 +337,8 @@ impl Watch {
             return Ok(());
         }
         if self.is_heads_only {
-            let (tenant, purpose) = (
-                desk.context.known_tenant(&self.inbox.tenant_id).await?,
-                &self.inbox.filter.purpose,
-            );
+            let tenant = desk.context.known_tenant(&self.inbox.tenant_id).await?;
+            let purpose = &self.inbox.filter.purpose;
             if desk
                 .admitted((&tenant, &Reader::Tenant), &id, purpose)
                 .await?

@@ -80,7 +80,9 @@ impl RequestService {
         let coverage = survey(groups, own).await?.coverage;
         let coverage = coverage
             .ok_or_else(|| ApiError::unavailable("NO_QUORUM", "a data group did not respond; try again"))?;
-        let (mut period, mut names, mut has_records) = (None::<(TimeMs, TimeMs)>, BTreeSet::new(), false);
+        let mut period = None::<(TimeMs, TimeMs)>;
+        let mut names = BTreeSet::new();
+        let mut has_records = false;
         for kid in own {
             let mut conversations = Conversations::of(groups, *kid);
             while let Some((id, row)) = conversations.next().await? {

@@ -102,7 +102,8 @@ impl RequestService {
                 content.extend(id16("case_id", &request.case_id)?);
             }
         }
-        let (tenant, kid) = (self.context.known_tenant(tenant_id).await?, subject.kid()?);
+        let tenant = self.context.known_tenant(tenant_id).await?;
+        let kid = subject.kid()?;
         let ttl = Some(request.ttl_seconds)
             .filter(|ttl| *ttl > 0)
             .unwrap_or(TTL_DEFAULT_S);
@@ -146,7 +147,8 @@ impl RequestService {
                 .map(|bytes| TimeMs(u64::from_be_bytes(bytes)))
                 .map_err(|_| not_valid())
         };
-        let (issued, until) = (time()?, time()?);
+        let issued = time()?;
+        let until = time()?;
         if until <= stored_time(self.context.now()) {
             return Err(ApiError::new(
                 ErrorCode::Unauthenticated,

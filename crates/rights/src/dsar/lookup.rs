@@ -60,7 +60,8 @@ impl RequestService {
             .require(Capability::SubjectRequests)
             .await?;
         let visit = self.ledger.visit(tenant_id, caller, Object::Lookup, "").await?;
-        let (query, token) = (request.query.clone(), &request.page_token);
+        let query = request.query.clone();
+        let token = &request.page_token;
         let mut lookup = Lookup {
             address: Address::parse(&query),
             question: Question {
@@ -79,7 +80,8 @@ impl RequestService {
             true => as_scan(Box::pin(self.scan_messages(&mut lookup, token))).await?,
             false => as_scan(Box::pin(self.scan_attributes(&mut lookup, token))).await?,
         };
-        let (mut found, compared) = (lookup.found, lookup.compared);
+        let mut found = lookup.found;
+        let compared = lookup.compared;
         if !request.in_messages && request.page_token.is_empty() {
             self.find_reference(tenant_id, &request.query, &mut found).await?;
         }
@@ -172,14 +174,16 @@ impl RequestService {
 
     /// Compares the identifying attributes of a page of people, and returns the token of the next page.
     async fn scan_attributes(&self, lookup: &mut Lookup, token: &str) -> ApiResult<String> {
-        let (groups, tenant) = (&self.context.groups, lookup.question.tenant);
+        let groups = &self.context.groups;
+        let tenant = lookup.question.tenant;
         let (_, owner) = decode_cursor(token, |group, kid| {
             group < data_lists(groups) && kid.len() == size_of::<Kid>()
         })?;
         let ids = identifying_ids(&*self.gate.rules(tenant)?);
         self.context.barrier_of_all().await?;
         let first = Kid::try_from(&owner[..]).unwrap_or(Owners::start_of(VirtualShard(0)));
-        let (mut next, mut spent) = (Some(first).filter(|_| !ids.is_empty()), 0);
+        let mut next = Some(first).filter(|_| !ids.is_empty());
+        let mut spent = 0;
         while let Some(from) = next {
             if from != first && (spent >= BUDGET || lookup.found.len() >= PEOPLE) {
                 return Ok(encode_cursor(list_of(groups, from.shard()), &from.0));

@@ -125,7 +125,8 @@ impl RequestService {
                 None => self.start_in(group).await?,
             };
             if !self.scan_group(&mut scan, group).await? {
-                let (shard, number) = (group.shards().first(), list_of(groups, group.shards().first()));
+                let shard = group.shards().first();
+                let number = list_of(groups, group.shards().first());
                 scan.at.shard = Some(shard).filter(|it| *it != start_of(groups, number));
                 return Ok(encode_cursor(number, &scan.at.encode()));
             }
@@ -147,7 +148,8 @@ impl RequestService {
 
     /// Scans the rest of a group, and returns false if the page ends first.
     async fn scan_group(&self, scan: &mut Scan<'_>, group: DataGroup<'_>) -> ApiResult<bool> {
-        let (groups, tenant) = (&self.context.groups, scan.lookup.question.tenant);
+        let groups = &self.context.groups;
+        let tenant = scan.lookup.question.tenant;
         // These were read after this call's barrier, so they need not be counted twice.
         let mut scanned = BTreeSet::new();
         if scan.at.before.is_some() {
@@ -230,16 +232,16 @@ impl RequestService {
         (id, after, rows): (&ConversationId, Seq, usize),
         with_details: bool,
     ) -> ApiResult<Option<Seq>> {
-        let (groups, address, found) = (&self.context.groups, &lookup.address, &mut lookup.found);
+        let groups = &self.context.groups;
+        let address = &lookup.address;
+        let found = &mut lookup.found;
         let row = groups.of(id).ask(data::ConversationOf(*id)).await?;
         let (Some(row), true) = (row, groups.is_in_use(id.kid())?) else {
             return Ok(None);
         };
         if with_details {
-            let (chat, rows) = (
-                &self.rights.chat,
-                Permitted::for_lookup(self.rights.chat.rows(id).await?),
-            );
+            let chat = &self.rights.chat;
+            let rows = Permitted::for_lookup(self.rights.chat.rows(id).await?);
             if is_in_details(
                 address,
                 &Box::pin(chat.decrypt_view(&rows, Viewer::TENANT)).await?,

@@ -47,7 +47,8 @@ impl RequestService {
         caller: &Caller,
     ) -> ApiResult<String> {
         let subject = self.gate.known_subject(tenant, visitor).await?;
-        let (kid, rules) = (subject.kid()?, self.gate.rules(subject.tenant)?);
+        let kid = subject.kid()?;
+        let rules = self.gate.rules(subject.tenant)?;
         let is_linked = self
             .gate
             .status(&rules, kid)?
@@ -94,7 +95,8 @@ impl RequestService {
         })?;
         let tenant = self.context.start_call(tenant).await?;
         self.context.barrier_of_all().await?;
-        let (mut response, mut scanned) = (GetInventoryResponse::default(), 0);
+        let mut response = GetInventoryResponse::default();
+        let mut scanned = 0;
         let lists = Collection::ALL.iter().copied().enumerate().skip(first);
         for (list, collection) in lists.filter(|(_, it)| is_counted(*it)) {
             let mut rows = Rows::new(tenant, collection);

@@ -234,7 +234,8 @@ mod tests {
         assert!(is_grade_pending(open, &[]));
         assert!(!is_grade_pending(open, &[NodeId(3)]));
         assert!(!is_grade_pending(state(Some(TimeMs(3)), Grade::Full), &[]));
-        let (epoch, time) = (1, TimeMs(1));
+        let epoch = 1;
+        let time = TimeMs(1);
         assert!(!is_grade_pending(ErasureState::Rekeyed { epoch, time }, &[]));
     }
 }

@@ -76,7 +76,8 @@ impl Notifier {
         request: &RequestErasure,
         people: &[Kid],
     ) -> ApiResult<()> {
-        let (tenant, id) = (request.tenant, request.id);
+        let tenant = request.tenant;
+        let id = request.id;
         let recipients = self.audience(&*self.gate.rules(tenant)?, &[people, &[request.target]].concat())?;
         if recipients.is_empty() || request.target == tenant {
             return Ok(());
@@ -181,7 +182,8 @@ impl Notifier {
 
     /// Deletes the void items of all outboxes, also of those that no recipient pulls.
     pub(crate) async fn delete_void(&self) -> ApiResult<()> {
-        let (records, mut after) = (self.context.records(), None);
+        let records = self.context.records();
+        let mut after = None;
         loop {
             let page = records.groups.control().with_view(|view| {
                 record::scan_all(

@@ -109,7 +109,8 @@ impl Notifier {
     ) -> ApiResult<Vec<RecordWrite>> {
         let rules = self.gate.rules(tenant)?;
         let audience = self.audience(&rules, &Vec::from_iter(changes.iter().map(|(kid, _, _)| *kid)))?;
-        let (mut events, mut people) = (Events::new(), Vec::new());
+        let mut events = Events::new();
+        let mut people = Vec::new();
         for (kid, before, after) in changes {
             compare(&mut events, (&rules, &audience), before, after);
             // The person comes first: their erasure includes their visitors, but not the reverse.
@@ -129,7 +130,8 @@ impl Notifier {
                 .filter_map(|kid| Kid::try_from(&kid[..]).ok())
                 .filter(|kid| self.context.keys.is_fenced(kid)),
         );
-        let (mut writes, details) = (Vec::new(), OutboxItem::default());
+        let mut writes = Vec::new();
+        let details = OutboxItem::default();
         let fenced = Vec::from_iter(
             people
                 .iter()
@@ -191,10 +193,8 @@ impl Notifier {
         keys: &[Kid],
         source: Option<&str>,
     ) -> ApiResult<Vec<RecordWrite>> {
-        let (tenant, kid) = (
-            self.context.known_tenant(&subject.tenant_id).await?,
-            subject.kid()?,
-        );
+        let tenant = self.context.known_tenant(&subject.tenant_id).await?;
+        let kid = subject.kid()?;
         let item = OutboxItem {
             kind: Kind::Update.into(),
             time_ms: self.context.groups.clock().date_or_own().0,

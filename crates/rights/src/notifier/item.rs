@@ -86,10 +86,8 @@ mod tests {
 
     #[test]
     fn an_id_names_an_item_only_in_the_outbox_that_parses_it() {
-        let (crm, other) = (
-            Outbox::new(Kid([1; 16]), "crm"),
-            Outbox::new(Kid([1; 16]), "mail"),
-        );
+        let crm = Outbox::new(Kid([1; 16]), "crm");
+        let other = Outbox::new(Kid([1; 16]), "mail");
         let name = crm.event(TimeMs(7), &[2; 16]);
         let id = notification_id(&name, 9);
         assert_eq!(crm.parse(&id).unwrap(), (name.clone(), 9));

@@ -120,7 +120,8 @@ async fn replaced(
     let page = journal
         .records
         .fetch_page_permitted::<Attribute>(&prefix, None, limits::PAGE_MAX);
-    let (stored, earlier) = (page.await?.0, journal.losses(Entry::Attributes)?);
+    let stored = page.await?.0;
+    let earlier = journal.losses(Entry::Attributes)?;
     let times = stored.iter().map(|it| loss_of(it).1);
     let latest = times
         .chain(earlier.into_iter().flat_map(|it| it.value.last.into_values()))
@@ -174,7 +175,8 @@ impl RightsService {
         // page, change too often to make a re-key due.
         let is_binding = !purpose.recipients.is_empty()
             || attributes.iter().any(|it| purpose.identifying.contains(&it.name));
-        let (records, kid) = (self.context.records(), subject.kid()?);
+        let records = self.context.records();
+        let kid = subject.kid()?;
         let journal = |owner| Journal {
             records,
             tenant: subject.tenant,

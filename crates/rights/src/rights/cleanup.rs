@@ -104,7 +104,8 @@ impl RightsService {
             Some(KeyState::Erased { .. }) | None => true,
         };
         cleanup.pending |= !is_done;
-        let (expected, mut rest) = (Expected::Version(job.version), job.value.clone());
+        let expected = Expected::Version(job.version);
+        let mut rest = job.value.clone();
         let is_first_pass =
             state == Some(KeyState::Active) && rest.erasure.is_empty() && rest.cleaned_ms == 0;
         let write = match (is_done, std::mem::take(&mut rest.remove_unheld)) {
@@ -126,14 +127,13 @@ impl RightsService {
 
     /// Removes what must go of a person's data, and returns whether a hold kept none of it.
     async fn clean_person(&self, target: Target<'_>, cleanup: &mut Cleanup) -> ApiResult<bool> {
-        let (records, name) = (
-            self.context.records(),
-            RecordName::new(Collection::Status, target.kid, []),
-        );
+        let records = self.context.records();
+        let name = RecordName::new(Collection::Status, target.kid, []);
         let Some(status) = records.get::<Status>(&name)?.map(|it| it.value) else {
             return Ok(true);
         };
-        let (groups, rules) = (records.groups, self.gate.rules(target.tenant)?);
+        let groups = records.groups;
+        let rules = self.gate.rules(target.tenant)?;
         let mut clearance = Clearance::of(records, target.tenant);
         let mut is_clean = self
             .erase_retired_keys(&mut clearance, target, &status, cleanup)
@@ -196,7 +196,9 @@ impl RightsService {
         status: &Status,
         cleanup: &mut Cleanup,
     ) -> ApiResult<bool> {
-        let (mut fenced, mut notes, mut is_clean) = (Vec::new(), Vec::new(), true);
+        let mut fenced = Vec::new();
+        let mut notes = Vec::new();
+        let mut is_clean = true;
         for key in status.purposes.iter().flat_map(|entry| &entry.retired_keys) {
             let kid = stored_kid(key)?;
             if !matches!(self.key_state(kid)?, Some(KeyState::Erased { .. })) {

@@ -336,13 +336,15 @@ impl RightsService {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
         let prefix = subject.record(Collection::Decision, [])?;
         let after = decode_token(&prefix, DECISION_ID_BYTES, &request.page_token)?;
-        let (records, mut page) = (self.context.records(), Vec::new());
+        let records = self.context.records();
+        let mut page = Vec::new();
         for owner in self.gate.keys(&subject, Reach::Named)?.in_use {
             let own = |name: &RecordName| RecordName {
                 owner,
                 ..name.clone()
             };
-            let (prefix, after) = (own(&prefix), after.as_ref().map(own));
+            let prefix = own(&prefix);
+            let after = after.as_ref().map(own);
             records.barriers(&prefix).await?;
             page.extend(
                 records

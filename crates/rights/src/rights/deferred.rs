@@ -39,7 +39,8 @@ pub(super) fn deferred_request(job: &Job) -> Result<Option<RequestErasure>, Faul
 /// Combines an order with the erasure that a job already has, by the rule for fenced ones: it is no later than either
 /// asked for, and a second requester makes it final. A person becomes the requester of their own, so that they see it.
 fn merge<'a>(job: &Job, order: &Order<'a>) -> Result<Order<'a>, Fault> {
-    let (mut merged, new) = (order.clone(), &order.request);
+    let mut merged = order.clone();
+    let new = &order.request;
     if let Some(old) = deferred_request(job)? {
         merged.is_joined |= job.is_joined || old.requester != new.requester;
         let is_same_id = old.id == new.id;
@@ -108,7 +109,9 @@ impl RightsService {
     }
 
     async fn try_defer(&self, order: &Order<'_>, removes: bool) -> ApiResult<Option<Family>> {
-        let (records, tenant, target) = (self.context.records(), order.request.tenant, order.request.target);
+        let records = self.context.records();
+        let tenant = order.request.tenant;
+        let target = order.request.target;
         let is_own = order.is_by_person() && records.supports(Capability::DeferralDetails).await?;
         let may_join = records.supports(Capability::WaitingErasures).await?;
         self.context.keys.barrier().await?;
@@ -200,10 +203,8 @@ impl RightsService {
 
     /// Returns whether an erasure would destroy more than its requester meant, so that only a DPO can start it.
     async fn needs_decision(&self, job: &Job, request: &RequestErasure) -> ApiResult<bool> {
-        let (groups, people) = (
-            &self.context.groups,
-            covered(&self.context.groups, request)?.in_use,
-        );
+        let groups = &self.context.groups;
+        let people = covered(&self.context.groups, request)?.in_use;
         if !Box::pin(survey(groups, &people)).await?.of_others.is_empty() {
             return Ok(true);
         }
@@ -223,7 +224,8 @@ impl RightsService {
 
     /// Returns the number of a tenant's deferred erasures that only a DPO's decision keeps from starting.
     pub(crate) async fn undecided_erasures(&self, tenant: Kid) -> ApiResult<u64> {
-        let (mut count, mut after) = (0, None);
+        let mut count = 0;
+        let mut after = None;
         loop {
             let (page, last) = self.deferred_page(tenant, after.as_ref())?;
             for (job, request) in page {
@@ -241,7 +243,8 @@ impl RightsService {
     /// Ends the restriction that deferred erasures place on a person, unless a held conversation is their own.
     /// Otherwise a hold on another person would keep them from ever chatting again.
     pub(super) async fn lift_deferral(&self, family: &mut Family) -> ApiResult<()> {
-        let (tenant, mut still_restricted) = (family.tenant, Vec::new());
+        let tenant = family.tenant;
+        let mut still_restricted = Vec::new();
         for (_, request) in self
             .deferred_of(family)?
             .into_iter()
@@ -266,7 +269,8 @@ impl RightsService {
     }
 
     async fn may_lift(&self, tenant: Kid, people: &[Kid]) -> ApiResult<bool> {
-        let (groups, records) = (&self.context.groups, self.context.records());
+        let groups = &self.context.groups;
+        let records = self.context.records();
         if !records.supports(Capability::DeferralDetails).await? {
             return Ok(false);
         }
@@ -311,7 +315,8 @@ impl RightsService {
         tenant: &TenantId,
         request: ListDeferredErasuresRequest,
     ) -> ApiResult<ListDeferredErasuresResponse> {
-        let (tenant_id, with_tickets) = (tenant, request.with_tickets);
+        let tenant_id = tenant;
+        let with_tickets = request.with_tickets;
         let tenant = self.context.start_call(tenant_id).await?;
         let prefix = RecordName::new(Collection::Job, tenant, []);
         let after = decode_token(&prefix, size_of::<Kid>(), &request.page_token)?;
@@ -319,7 +324,8 @@ impl RightsService {
         let mut erasures = Vec::new();
         for (job, request) in page {
             let people = covered(&self.context.groups, &request)?.in_use;
-            let (is_person, named) = (!people.is_empty(), if with_tickets { &people[..] } else { &[] });
+            let is_person = !people.is_empty();
+            let named = if with_tickets { &people[..] } else { &[] };
             let openings = openings_of(self, tenant_id, named).await?;
             erasures.push(DeferredErasure {
                 id: request.id.to_string(),
@@ -352,7 +358,8 @@ impl RightsService {
     fn deferred_page(&self, tenant: Kid, after: Option<&RecordName>) -> ApiResult<Page> {
         let prefix = RecordName::new(Collection::Job, tenant, []);
         let (jobs, last) = self.context.records().page::<Job>(&prefix, after, PAGE)?;
-        let (last, mut page) = (last.filter(|_| jobs.len() == PAGE), Vec::new());
+        let last = last.filter(|_| jobs.len() == PAGE);
+        let mut page = Vec::new();
         for job in jobs {
             if let Some(request) = deferred_request(&job.value)?
                 && self.context.groups.is_in_use(request.target)?
@@ -423,7 +430,8 @@ impl RightsService {
         id: &ErasureId,
     ) -> ApiResult<Option<RequestErasure>> {
         self.context.keys.barrier().await?;
-        let (tenant, mut after) = (self.context.known_tenant(tenant).await?.key().kid(), None);
+        let tenant = self.context.known_tenant(tenant).await?.key().kid();
+        let mut after = None;
         let request = loop {
             let (page, last) = self.deferred_page(tenant, after.as_ref())?;
             match (page.into_iter().find(|(_, request)| request.id == *id), last) {

@@ -57,7 +57,8 @@ impl RightsService {
     /// Proposes an erasure with its whole scope. If the reply names an erasure, everything that it covers is unreadable
     /// once the fences have propagated.
     pub(crate) async fn start_erasure(&self, order: &Order<'_>) -> ApiResult<Started> {
-        let (groups, request) = (&self.context.groups, &order.request);
+        let groups = &self.context.groups;
+        let request = &order.request;
         let mut people = Reach::Owned.of(
             groups,
             &[&[request.target][..], &order.spellings, &request.same_name_keys].concat(),
@@ -168,10 +169,8 @@ impl RightsService {
         ) else {
             return Ok(());
         };
-        let (hold_s, parts) = (
-            whole.hold_left_s(request.time),
-            covered(&self.context.groups, request)?.fenced,
-        );
+        let hold_s = whole.hold_left_s(request.time);
+        let parts = covered(&self.context.groups, request)?.fenced;
         for kid in parts.into_iter().filter(|_| whole.state.cancelled().is_none()) {
             let Some((part, row)) = self.fence_of(kid)?.filter(|(part, row)| {
                 *part != id
@@ -196,7 +195,8 @@ impl RightsService {
 
     /// Cancels an erasure that the cluster has just started by itself.
     pub(super) async fn take_back(&self, id: ErasureId) -> ApiResult<()> {
-        let (groups, newest_tenant) = (&self.context.groups, None);
+        let groups = &self.context.groups;
+        let newest_tenant = None;
         let cancel = CancelErasure {
             id,
             newest_tenant,

@@ -48,7 +48,8 @@ impl RightsService {
         family: &Family,
         made: &[(Kid, PurposeDecision)],
     ) -> ApiResult<()> {
-        let (records, person) = (self.context.records(), family.first());
+        let records = self.context.records();
+        let person = family.first();
         for (kid, decision) in made
             .iter()
             .filter(|(_, it)| person.state(&it.purpose) == it.state())
@@ -79,10 +80,8 @@ impl RightsService {
 
     /// Gives a person the record of the notice to which their consent refers, unless they have one.
     pub(super) async fn keep_notice(&self, tenant: Kid, person: Kid, shown: &NoticeShown) -> ApiResult<()> {
-        let (records, name) = (
-            self.context.records(),
-            shown_name(person, &shown.notice, shown.version)?,
-        );
+        let records = self.context.records();
+        let name = shown_name(person, &shown.notice, shown.version)?;
         if records.fetch::<NoticeShown>(&name).await?.is_some() {
             return Ok(());
         }
@@ -99,10 +98,8 @@ impl RightsService {
         kid: Kid,
         decision: &PurposeDecision,
     ) -> ApiResult<RecordName> {
-        let (time, state) = (
-            stored_time(decision.time).0.to_be_bytes(),
-            decision.state.to_be_bytes(),
-        );
+        let time = stored_time(decision.time).0.to_be_bytes();
+        let state = decision.state.to_be_bytes();
         // The id must not reveal the decision, which the plaintext of a row key would.
         let unique = [
             b"\xffdecision",

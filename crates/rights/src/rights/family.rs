@@ -236,7 +236,8 @@ impl RightsService {
     /// Reads the statuses of these keys and of the keys that are linked to them, from this node's state.
     /// Fails if the first key is not in use.
     pub(super) fn family(&self, tenant: Kid, kids: &[Kid]) -> ApiResult<Family> {
-        let (groups, mut members) = (&self.context.groups, Vec::new());
+        let groups = &self.context.groups;
+        let mut members = Vec::new();
         let linked = Reach::Linked.of(groups, kids)?.in_use;
         if linked.is_empty() || linked.first() != kids.first() {
             return Err(ApiError::erased());
@@ -246,7 +247,8 @@ impl RightsService {
                 .context
                 .records()
                 .get::<Status>(&RecordName::new(Collection::Status, kid, []))?;
-            let (expected, written) = (unchanged(read.as_ref()), read.as_ref().map(|read| read.written));
+            let expected = unchanged(read.as_ref());
+            let written = read.as_ref().map(|read| read.written);
             let status = read.map(|read| read.value).unwrap_or_default();
 
             members.push(Member {
@@ -323,7 +325,8 @@ impl RightsService {
     /// recipients. They bind every node when this returns, even if nothing has changed: an earlier attempt may
     /// have stored them without waiting.
     pub(super) async fn commit(&self, family: &Family, urgent: bool) -> ApiResult<()> {
-        let (tenant, mut batch) = (family.tenant, family.batch.clone());
+        let tenant = family.tenant;
+        let mut batch = family.batch.clone();
         let has_details = self.context.records().supports(Capability::PersonDetails).await?;
         for member in family
             .members

@@ -71,16 +71,15 @@ pub(crate) fn run(rights: &Arc<RightsService>) -> impl Future<Output = Result<()
 
 /// Runs the passes of expiry concurrently with the rounds, which a long pass must not delay.
 async fn run_expiry(rights: Weak<RightsService>) -> Result<(), NodeError> {
-    let (mut due, mut memory) = (TimeMs(0), expiry::Memory::default());
+    let mut due = TimeMs(0);
+    let mut memory = expiry::Memory::default();
     loop {
         tokio::time::sleep(INTERVAL).await;
         let Some(rights) = rights.upgrade() else {
             return Ok(());
         };
-        let (groups, now) = (
-            &rights.context.groups,
-            rights.context.groups.clock().expiry_time(),
-        );
+        let groups = &rights.context.groups;
+        let now = rights.context.groups.clock().expiry_time();
         if !groups.control().leadership().is_leader {
             rights.context.changed_keys.stop();
             memory = expiry::Memory::default();
@@ -110,7 +109,9 @@ impl Runner {
 
     async fn run_jobs(&mut self, rights: &RightsService) -> ApiResult<()> {
         let control = rights.context.groups.control();
-        let (earlier, mut after, mut failure) = (std::mem::take(&mut self.jobs), None, None);
+        let earlier = std::mem::take(&mut self.jobs);
+        let mut after = None;
+        let mut failure = None;
         loop {
             let page =
                 control.with_view(|view| record::scan_all(view, Collection::Job, after.as_ref(), PAGE))??;
@@ -119,7 +120,8 @@ impl Runner {
             };
             after = Some(last.clone());
             for (name, row) in page {
-                let (tenant, version) = (name.owner, row.sealed.version);
+                let tenant = name.owner;
+                let version = row.sealed.version;
                 let row = control.with_view(|view| control::rights(view, &tenant))??;
                 let releases = row.map(|row| (row.releases, row.confirmed));
                 let known = earlier.get(&name).filter(|seen| seen.version == version);

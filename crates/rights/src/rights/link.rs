@@ -101,7 +101,8 @@ impl RightsService {
         if visitor.reference == person.reference || named(&person)?.contains(&anonymous) {
             return Err(ApiError::invalid("person", "must differ from the visitor"));
         }
-        let (visitors, own) = (named(&visitor)?, self.family_of(&visitor)?);
+        let visitors = named(&visitor)?;
+        let own = self.family_of(&visitor)?;
         let is_retry = named(&person)?.contains(&own.person());
         let mut statuses = own.members.iter().map(|it| &it.status);
         let has_links =
@@ -116,7 +117,8 @@ impl RightsService {
             self.permit_link(&visitor, &person)?;
         }
         self.gate.ensure_key(&mut person).await?;
-        let (known, others) = (person.kid()?, named(&person)?);
+        let known = person.kid()?;
+        let others = named(&person)?;
         let mut family = self.family(person.tenant, &[&others[..], &visitors].concat())?;
         family.name(&person);
         family.name(&visitor);
@@ -167,7 +169,8 @@ impl RightsService {
         family: &mut Family,
         joining: &[Kid],
     ) -> ApiResult<()> {
-        let (made, rules) = (decisions_of(family, joining), self.gate.rules(family.tenant)?);
+        let made = decisions_of(family, joining);
+        let rules = self.gate.rules(family.tenant)?;
         merge(family, &rules.settings, self.context.now());
         self.share_evidence(tenant, family, &made).await?;
         self.create_purpose_keys(tenant, family).await

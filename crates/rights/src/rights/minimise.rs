@@ -52,7 +52,8 @@ pub(super) fn is_form_text(name: &str) -> bool {
 
 /// Returns what is stored of a value, or the rule that it breaks.
 pub(super) fn minimise(name: &str, value: &str) -> Result<String, &'static str> {
-    let (words, trimmed) = (words(name), value.trim());
+    let words = words(name);
+    let trimmed = value.trim();
     let has = |wanted: &[&str]| words.iter().any(|word| wanted.contains(&word.as_str()));
     if has(&["location", "country", "geo", "geolocation"]) {
         country(trimmed).ok_or("must contain a country code, such as DE; coordinates are not stored")

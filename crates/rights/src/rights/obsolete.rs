@@ -37,25 +37,25 @@ pub(super) async fn delete_obsolete(
 ) -> ApiResult<bool> {
     let (owner, kid) = sweep.owner;
     let control = records.groups.control();
-    let (is_held, mut is_clean) = (
-        !control
-            .with_view(|view| control::holds_of_person(view, &kid))??
-            .is_empty(),
-        true,
-    );
+    let is_held = !control
+        .with_view(|view| control::holds_of_person(view, &kid))??
+        .is_empty();
+    let mut is_clean = true;
     for (collection, lifecycle) in inventory::owned_by(owner) {
         let Purpose::Declared(named_by) = lifecycle.purpose else {
             continue;
         };
-        let (prefix, mut after) = (RecordName::new(collection, kid, []), None);
+        let prefix = RecordName::new(collection, kid, []);
+        let mut after = None;
         loop {
             let page = records
                 .fetch_rows(&prefix, after.as_ref(), limits::RECORD_WRITES_MAX)
                 .await?;
             let Some((last, _)) = page.last() else { break };
             after = Some(last.clone());
-            let (is_attribute, mut writes, mut lost) =
-                (collection == Collection::Attribute, Vec::new(), Vec::new());
+            let is_attribute = collection == Collection::Attribute;
+            let mut writes = Vec::new();
+            let mut lost = Vec::new();
             for (name, row) in page {
                 let delete = RecordWrite::delete(name.clone(), Expected::Version(row.sealed.version));
                 // A restore derives from the status what is obsolete, but not what went ahead of an erasure.

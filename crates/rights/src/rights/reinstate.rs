@@ -43,10 +43,8 @@ fn follow(visitor: &mut Member, person: &Status, fence_leaf: u64, now: Option<Ti
                     .entry(&decision.purpose)
                     .is_some_and(|it| it.log_size >= size)
         };
-        let (missed_end, missed_last) = (
-            !has_seen(entry.ended_log_size),
-            is_shared || !has_seen(entry.log_size),
-        );
+        let missed_end = !has_seen(entry.ended_log_size);
+        let missed_last = is_shared || !has_seen(entry.log_size);
         if permit::ends(decision.state()) && missed_last {
             visitor.decide(&ending(decision.state()));
         } else if missed_last {
@@ -64,10 +62,8 @@ fn follow(visitor: &mut Member, person: &Status, fence_leaf: u64, now: Option<Ti
 
 /// Returns the target of an erasure, and its other keys of people that none of its keys has adopted.
 fn topmost_people(view: &dyn StateView, id: &ErasureId, erasure: &ErasureRow) -> Result<Vec<Kid>, Fault> {
-    let (keys, mut people) = (
-        control::keys_of_erasure(view, id, usize::MAX)?,
-        vec![erasure.target],
-    );
+    let keys = control::keys_of_erasure(view, id, usize::MAX)?;
+    let mut people = vec![erasure.target];
     for kid in keys.iter().filter(|kid| **kid != erasure.target) {
         let is_person = control::key_state(view, kid)?
             .is_some_and(|key| (key.kind, key.parent) == (erasure.kind, Some(erasure.tenant)));
@@ -143,11 +139,13 @@ impl RightsService {
         kid: Kid,
         change: &(dyn Fn(&mut Job) + Sync),
     ) -> ApiResult<()> {
-        let (records, groups) = (self.context.records(), &self.context.groups);
+        let records = self.context.records();
+        let groups = &self.context.groups;
         let may_withhold = records.supports(Capability::WaitingErasures).await?;
         retry_conflicts(|| async {
             self.context.keys.barrier().await?;
-            let (mut withholds, is_visitor) = (false, reach::owner(groups, kid)? != kid);
+            let mut withholds = false;
+            let is_visitor = reach::owner(groups, kid)? != kid;
             let mut writes = vec![self.job_write(tenant, kid, |job| {
                 change(job);
                 withholds = job.reinstatement.as_ref().is_some_and(|it| {
@@ -160,19 +158,15 @@ impl RightsService {
             })?];
             let name = RecordName::new(Collection::Settings, tenant, []);
             let read = records.get::<Settings>(&name)?;
-            let (expected, mut settings) = (
-                unchanged(read.as_ref()),
-                read.map(|it| it.value).unwrap_or_default(),
-            );
+            let expected = unchanged(read.as_ref());
+            let mut settings = read.map(|it| it.value).unwrap_or_default();
             let before = settings
                 .reinstating
                 .iter()
                 .map(|it| stored_kid(it))
                 .collect::<Result<Vec<_>, _>>()?;
-            let (own, mut after) = (
-                Reach::Owned.of(groups, &[kid])?.all(),
-                Reach::Named.of(groups, &before)?.all(),
-            );
+            let own = Reach::Owned.of(groups, &[kid])?.all();
+            let mut after = Reach::Named.of(groups, &before)?.all();
             after.retain(|it| !own.contains(it));
             after.extend(own.into_iter().filter(|_| withholds && may_withhold));
             if after != before {
@@ -325,11 +319,10 @@ impl RightsService {
         if self.family(tenant, &keys[1..])?.person() != keys[1] {
             keys.reverse();
         }
-        let ([own, other], groups) = (keys, &self.context.groups);
-        let (person, links) = (
-            self.family(tenant, &[own])?.person(),
-            Reach::Linked.of(groups, &[other])?.all(),
-        );
+        let [own, other] = keys;
+        let groups = &self.context.groups;
+        let person = self.family(tenant, &[own])?.person();
+        let links = Reach::Linked.of(groups, &[other])?.all();
         if !links.contains(&own) {
             if person != own && links.len() > 1 {
                 return Ok(());

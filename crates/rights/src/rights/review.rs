@@ -54,7 +54,8 @@ impl RightsService {
             .gate
             .id_for(tenant, Collection::AutomatedDecision, &request.request_id)
             .await?;
-        let (rules, records) = (self.gate.rules(subject.tenant)?, self.context.records());
+        let rules = self.gate.rules(subject.tenant)?;
+        let records = self.context.records();
         self.gate
             .permit(&rules, subject.current_key(), &purpose.name, Involvement::Owner)?;
         self.gate.admit_key(&mut subject).await?;

@@ -117,7 +117,8 @@ impl RightsService {
 
     async fn start_of(&self, tenant: &TenantId, new: &NewConversation) -> ApiResult<Start> {
         let has_details = self.context.records().supports(Capability::PersonDetails).await?;
-        let (tenant, name) = (self.context.known_tenant(tenant).await?, new.name());
+        let tenant = self.context.known_tenant(tenant).await?;
+        let name = new.name();
         let hash = keyed(&tenant, "start", &[&name]);
         Ok(Start {
             id: hash
@@ -131,13 +132,15 @@ impl RightsService {
 
     /// Checks the notice and the consents against the policy.
     fn choice(&self, tenant: Kid, request: &StartConversationRequest, start: Start) -> ApiResult<Choice> {
-        let (purposes, field) = (&request.consented_purposes, "consented_purposes");
+        let purposes = &request.consented_purposes;
+        let field = "consented_purposes";
         let is_repeated = |(at, name): (usize, &String)| purposes[..at].contains(name);
         if purposes.len() > limits::PURPOSES_MAX || purposes.iter().enumerate().any(is_repeated) {
             return Err(ApiError::invalid(field, "must be at most 16 different purposes"));
         }
         let (notice, _) = self.notice(tenant, &request.notice, request.notice_version)?;
-        let (rules, time) = (self.gate.rules(tenant)?, self.context.now());
+        let rules = self.gate.rules(tenant)?;
+        let time = self.context.now();
         let mut decisions = Vec::with_capacity(purposes.len());
         for (at, purpose) in purposes.iter().enumerate() {
             let at_purpose = |error: ApiError| ApiError {
@@ -196,10 +199,8 @@ impl RightsService {
         let Some(kid) = keys.principal else {
             return Ok(None);
         };
-        let (subject, mut family) = (
-            Subject::of_key(tenant_id, tenant, kid),
-            self.family(tenant, &[kid])?,
-        );
+        let subject = Subject::of_key(tenant_id, tenant, kid);
+        let mut family = self.family(tenant, &[kid])?;
         if family.first().status != Status::default() {
             return Ok(None);
         }
@@ -235,7 +236,9 @@ impl RightsService {
 
     /// Returns the record of the notice, and the evidence of each consent.
     async fn choice_records(&self, subject: &Subject, choice: &Choice) -> ApiResult<Vec<RecordWrite>> {
-        let (records, kid, keys) = (self.context.records(), subject.kid()?, [subject.tenant]);
+        let records = self.context.records();
+        let kid = subject.kid()?;
+        let keys = [subject.tenant];
         let name = shown_name(kid, &choice.shown.notice, choice.shown.version)?;
         let mut writes = vec![records.put(name, &keys, Expected::Absent, &choice.shown)?];
         for decision in &choice.decisions {

@@ -53,12 +53,10 @@ pub(crate) async fn openings_of(
     tenant: &TenantId,
     people: &[Kid],
 ) -> ApiResult<Vec<CommitmentOpening>> {
-    let (mut openings, reads) = (
-        Vec::new(),
-        people
-            .iter()
-            .map(|kid| timeout(REFERENCE_TIMEOUT, rights.reference_of(*kid))),
-    );
+    let mut openings = Vec::new();
+    let reads = people
+        .iter()
+        .map(|kid| timeout(REFERENCE_TIMEOUT, rights.reference_of(*kid)));
     for (kid, read) in people.iter().zip(join_all(reads).await) {
         match read {
             Ok(Ok(reference)) => {
@@ -74,13 +72,16 @@ pub(crate) async fn openings_of(
 impl CommitmentOpening {
     /// Returns whether this opens the commitment, that is, whether the key belongs to the named target.
     pub(crate) fn opens(&self) -> bool {
-        let (realm, kid, blind) = (&self.realm.0, &self.kid.0, self.blind.expose());
+        let realm = &self.realm.0;
+        let kid = &self.kid.0;
+        let blind = self.blind.expose();
         subject_commitment(realm, kid, blind, &self.tenant, &self.reference) == self.commit
     }
 
     /// Returns the ticket, or `None` if it would not open the commitment.
     pub(crate) fn ticket(&self, id: &ErasureId) -> Option<Ticket> {
-        let (kid, blind) = (self.kid.0, *self.blind.expose());
+        let kid = self.kid.0;
+        let blind = *self.blind.expose();
         let ticket = Ticket::new(id.0, self.commit, &self.tenant, &self.reference, kid, blind);
         ticket.ok().filter(|_| self.opens())
     }

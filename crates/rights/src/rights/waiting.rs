@@ -84,11 +84,10 @@ fn add(work: &mut Reinstatement, queued: Queued<'_>) -> ApiResult<Option<Status>
 impl RightsService {
     /// Starts a call that limits processing. Fails if nothing is kept under the reference.
     pub(super) async fn deciding(&self, tenant: &TenantId, reference: &str) -> ApiResult<Deciding> {
-        let (groups, named) = (
-            &self.context.groups,
-            self.gate.subject(tenant, "subject", reference).await?,
-        );
-        let (mut acting, mut queues) = (named.current_key().map(|_| named.clone()), Vec::new());
+        let groups = &self.context.groups;
+        let named = self.gate.subject(tenant, "subject", reference).await?;
+        let mut acting = named.current_key().map(|_| named.clone());
+        let mut queues = Vec::new();
         let may_queue = self
             .context
             .records()
@@ -150,13 +149,13 @@ impl RightsService {
         queued: Queued<'_>,
         mut writes: Vec<RecordWrite>,
     ) -> ApiResult<()> {
-        let (records, tenant, before) = (self.context.records(), person.named.tenant, Status::default());
+        let records = self.context.records();
+        let tenant = person.named.tenant;
+        let before = Status::default();
         for &kid in &person.queues {
             let read = records.get::<Job>(&job_name(tenant, kid))?;
-            let (expected, mut job) = (
-                unchanged(read.as_ref()),
-                read.map(|it| it.value).unwrap_or_default(),
-            );
+            let expected = unchanged(read.as_ref());
+            let mut job = read.map(|it| it.value).unwrap_or_default();
             let fence_leaf = match self.fence_of(kid)? {
                 Some((id, _)) => records
                     .groups
@@ -215,7 +214,8 @@ impl RightsService {
                 .iter()
                 .filter_map(|it| id16("case_id", &it.case_id).ok()),
         );
-        let (mut open, mut writes) = (None, Vec::new());
+        let mut open = None;
+        let mut writes = Vec::new();
         for id in known {
             open = self
                 .case_with_id(*tenant, &id)?
@@ -261,7 +261,8 @@ impl RightsService {
         mut decision: PurposeDecision,
     ) -> ApiResult<()> {
         self.context.keys.barrier().await?;
-        let (tenant, mut family) = (subject.tenant, self.family_of(subject)?);
+        let tenant = subject.tenant;
+        let mut family = self.family_of(subject)?;
         // Another node may have finished, and the person may have decided again since.
         if self.reinstatement(tenant, subject.kid()?)?.as_ref() != Some(work) {
             return Ok(());

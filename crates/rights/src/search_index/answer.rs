@@ -49,10 +49,8 @@ impl Indexer {
         else {
             return Ok(None);
         };
-        let (probe, rows) = (
-            index.probe(&condition),
-            (request.rows as usize).clamp(1, limits::PAGE_MAX),
-        );
+        let probe = index.probe(&condition);
+        let rows = (request.rows as usize).clamp(1, limits::PAGE_MAX);
         let from = request
             .from
             .and_then(decode)
@@ -119,7 +117,8 @@ async fn conversations(
     }
     // An agent's conversations, and those that the table does not cover, come from the activity index.
     let mut rows = replica.read(|view| Ok(listed.run(view)?))?;
-    let (last, table) = (rows.drain(rows.len().min(listed.rows - 1)..).next(), table.read());
+    let last = rows.drain(rows.len().min(listed.rows - 1)..).next();
+    let table = table.read();
     let candidate = |row| match is_current {
         true => table.candidate(row, probe),
         false => Some(Candidate::whole(row)),

@@ -31,10 +31,13 @@ const EXTEND_COST: usize = 1_000;
 
 /// Returns the task. It does not keep the service alive.
 pub(crate) fn run(indexer: &Arc<Indexer>) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
-    let (wanted, stopping) = (Arc::clone(&indexer.wanted), indexer.context.stopping.clone());
+    let wanted = Arc::clone(&indexer.wanted);
+    let stopping = indexer.context.stopping.clone();
     let indexer = Arc::downgrade(indexer);
     let turns = async move {
-        let (mut due, mut intervals, mut has_more) = (Instant::now() + INTERVAL, 0, false);
+        let mut due = Instant::now() + INTERVAL;
+        let mut intervals = 0;
+        let mut has_more = false;
         loop {
             if !has_more {
                 let _wanted_or_due = timeout_at(due, wanted.notified()).await;
@@ -93,7 +96,8 @@ impl Indexer {
             .filter(|_| !tables.is_empty())
         {
             let turn = async {
-                let (replica, mut has_more) = (self.own_replica(group.id(), group.shards()).await?, false);
+                let replica = self.own_replica(group.id(), group.shards()).await?;
+                let mut has_more = false;
                 for table in &tables {
                     match &replica {
                         Some(replica) => has_more |= self.work(replica, table).await?,
@@ -119,7 +123,8 @@ impl Indexer {
         } else if let unfinished @ (Followed::Some | Followed::Nothing) = follow(replica, table).await? {
             return Ok(unfinished == Followed::Some);
         }
-        let (mut spent, mut yielded) = (0, 0);
+        let mut spent = 0;
+        let mut yielded = 0;
         while spent < TURN {
             match self.step(replica, table)? {
                 Some(cost) => spent += cost,
@@ -135,7 +140,9 @@ impl Indexer {
 
     /// Builds the newest missing block, or else lists more. Returns the cost, or `None` if nothing is left.
     fn step(&self, replica: &Replica, table: &Arc<TenantIndex>) -> ApiResult<Option<usize>> {
-        let (keys, tenant, shards) = (self.context.keys.unsealed()?, table.tenant, replica.shards);
+        let keys = self.context.keys.unsealed()?;
+        let tenant = table.tenant;
+        let shards = replica.shards;
         // The lock is held until the block is stored, so an erasure or a change that is noted later finds it.
         let mut locked = table.write();
         let Some(index) = keys.search_index().filter(|index| index.has(table)) else {

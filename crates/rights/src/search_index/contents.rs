@@ -95,7 +95,8 @@ impl Indexer {
         let rows = Permitted::for_search_index(EncryptedView::new(id, row, head, Vec::new()));
         let naming = self.cipher.decrypt_naming(&rows)?.0.ok().unwrap_or_default();
         of_details(&naming, &Details::default()).for_each(|text| contents.add_addresses(text));
-        let (mut after, mut has_more) = (None, DeskOf(id).run(view)?.has_records);
+        let mut after = None;
+        let mut has_more = DeskOf(id).run(view)?.has_records;
         while has_more {
             let records = record::scan(view, &details_name(&id), after.as_ref(), limits::PAGE_MAX)?;
             after = records.last().map(|(name, _)| name.clone());

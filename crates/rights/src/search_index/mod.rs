@@ -132,7 +132,8 @@ impl Question {
         from: Option<peer::Candidate>,
         rows: usize,
     ) -> ApiResult<Option<(Vec<Candidate>, Option<Candidate>)>> {
-        let (indexer, shards) = (&self.indexer, group.shards());
+        let indexer = &self.indexer;
+        let shards = group.shards();
         let request = FindCandidatesRequest {
             group: group.id().0,
             shards: vec![shards.first().0, shards.last().0].into(),

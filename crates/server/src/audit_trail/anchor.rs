@@ -98,7 +98,8 @@ impl Trail {
 
     /// Anchors what waits now, in as many batches as that takes.
     async fn anchor(&self, groups: &Groups) -> ApiResult<()> {
-        let (_turn, control) = (self.turn.lock().await, groups.control());
+        let _turn = self.turn.lock().await;
+        let control = groups.control();
         let node = control.node_id();
         let mut is_due = self.spool.has_waiting()
             && control.with_view(|view| Capability::AuditEvents.is_enabled(view))??;
@@ -133,7 +134,8 @@ impl Trail {
 
     /// On the leader, deletes the expired batches once the oldest is a day overdue, which keeps those leaves rare.
     async fn expire(&self, groups: &Groups) -> ApiResult<()> {
-        let (control, now) = (groups.control(), groups.clock().expiry_time());
+        let control = groups.control();
+        let now = groups.clock().expiry_time();
         let before = TimeMs(
             now.0
                 .saturating_sub(TimeMs(0).after_days(self.shared.config.audit.event_days).0),

@@ -88,7 +88,8 @@ mod tests {
     #[test]
     fn a_day_of_flooding_makes_few_events_that_count_every_call() {
         let start = Instant::now();
-        let (mut counters, mut events) = (Counters::new(start), Vec::new());
+        let mut counters = Counters::new(start);
+        let mut events = Vec::new();
         for tick in 0..8_640 {
             for number in tick * 20..(tick + 1) * 20 {
                 counters.add(refusal(number, 0), TimeMs(1));

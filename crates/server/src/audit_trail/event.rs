@@ -86,9 +86,8 @@ pub(super) struct Event {
 impl Event {
     /// Returns the stored form of `count` such calls.
     pub(super) fn stored(self, (first, last): (TimeMs, TimeMs), count: u64) -> AuditEvent {
-        let (who, hash) = (self.credential, |hash: Option<[u8; 32]>| {
-            hash.map(Vec::from).unwrap_or_default().into()
-        });
+        let who = self.credential;
+        let hash = |hash: Option<[u8; 32]>| hash.map(Vec::from).unwrap_or_default().into();
         AuditEvent {
             time_ms: first.0,
             end_ms: last.0,

@@ -17,7 +17,9 @@ const BATCHES_MAX: usize = 256;
 /// number of an event. A restore reuses the leaves that it has lost.
 fn resume(cursor: &str, genesis: &GenesisRow) -> Option<(u64, usize)> {
     let mut parts = cursor.splitn(3, '-').map(|part| part.parse::<u64>().ok());
-    let (incarnation, leaf, number) = (parts.next()??, parts.next()??, parts.next()??);
+    let incarnation = parts.next()??;
+    let leaf = parts.next()??;
+    let number = parts.next()??;
     let later = genesis
         .former
         .get(usize::try_from(incarnation.checked_sub(1)?).ok()?..)?;
@@ -52,7 +54,8 @@ impl Trail {
             let next = batches.last().map_or(from, |(leaf, _)| leaf.saturating_add(1));
             Ok::<_, Fault>((batches, !control::audit_batches(view, next, 1)?.is_empty()))
         })??;
-        let (mut events, mut cursor) = (Vec::new(), request.after.clone());
+        let mut events = Vec::new();
+        let mut cursor = request.after.clone();
         for (leaf, stored) in batches {
             // A node can store anything. Verification then finds its batch missing.
             let batch = AuditBatch::decode(&stored.events[..]).unwrap_or_default();

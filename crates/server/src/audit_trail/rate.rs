@@ -38,7 +38,8 @@ mod tests {
 
     #[test]
     fn a_pause_earns_at_most_one_burst() {
-        let (start, period) = (Instant::now(), Duration::from_secs(10));
+        let start = Instant::now();
+        let period = Duration::from_secs(10);
         let mut rate = Rate::new(3, period, start);
         for (periods, allowed) in [(0, 3), (1, 1), (100, 3)] {
             let found = (0..10)

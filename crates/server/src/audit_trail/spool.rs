@@ -114,7 +114,8 @@ impl Spool {
     /// Reads the file. A call that had not ended gets an event without an outcome. Also returns whether the last
     /// process may have lost events.
     pub(super) fn open(path: PathBuf) -> (Self, bool) {
-        let (read, mut state) = (fs::read(&path), State::default());
+        let read = fs::read(&path);
+        let mut state = State::default();
         let is_new = read
             .as_ref()
             .is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
@@ -126,7 +127,8 @@ impl Spool {
         state
             .waiting
             .extend(std::mem::take(&mut state.running).into_values());
-        let (state, file) = (Mutex::new(state), Mutex::new(None));
+        let state = Mutex::new(state);
+        let file = Mutex::new(None);
         (Self { path, state, file }, !is_whole)
     }
 

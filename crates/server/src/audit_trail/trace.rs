@@ -217,7 +217,9 @@ pub(crate) fn note_error(error: &ApiError) {
 pub(crate) fn note_request(encode: impl FnOnce() -> Vec<u8>) -> Option<BoxFuture<'static, ApiResult<()>>> {
     let trace = current()?;
     let call = trace.privileged.as_ref()?;
-    let (mut found, trail, is_urgent) = (trace.found(), Arc::clone(&trace.trail), call.is_urgent);
+    let mut found = trace.found();
+    let trail = Arc::clone(&trace.trail);
+    let is_urgent = call.is_urgent;
     if let Ok(request) = DynamicMessage::decode(call.method.input(), &encode()[..]) {
         (found.tenant, found.object) = (message::tenant(&request), message::object(&request));
         found.kid = found.tenant.as_ref().and_then(|name| trail.tenant(name));

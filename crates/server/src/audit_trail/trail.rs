@@ -80,7 +80,8 @@ impl Trail {
 
     /// Returns a tenant's key id, if it has one and this node can look it up.
     pub(super) fn tenant(&self, name: &TenantId) -> Option<Kid> {
-        let (keys, groups) = (self.shared.keyring.unsealed().ok()?, self.shared.groups().ok()?);
+        let keys = self.shared.keyring.unsealed().ok()?;
+        let groups = self.shared.groups().ok()?;
         let tenant = groups
             .control()
             .with_view(|view| keys.tenant(view, name))

@@ -40,7 +40,8 @@ impl Accountability {
         caller: ClientIdentity,
         body: proto::PullNotificationsRequest,
     ) -> ApiResult<proto::PullNotificationsResponse> {
-        let (tenant, accessor) = (auth::tenant(&caller, &body.tenant)?, auth::accessor(&caller));
+        let tenant = auth::tenant(&caller, &body.tenant)?;
+        let accessor = auth::accessor(&caller);
         self.service
             .pull_notifications(&tenant, body, &accessor, caller.is_transfer_blocked)
             .await
@@ -52,7 +53,8 @@ impl Accountability {
         body: proto::GetBreachReportRequest,
     ) -> ApiResult<ResponseStream<proto::GetBreachReportResponse>> {
         let tenant = auth::tenant(&caller, &body.tenant)?;
-        let (service, scanned) = (self.service.clone(), Arc::new(AtomicU64::new(0)));
+        let service = self.service.clone();
+        let scanned = Arc::new(AtomicU64::new(0));
         let counter = Arc::clone(&scanned);
         let work = async move {
             let report = service.breach_report(&tenant, &body.breach_id, &counter).await?;

@@ -157,7 +157,8 @@ impl AppendStream {
         let mut sequencer = self.chat.sequencer(&tenant).await?;
         let mut stored = FuturesOrdered::new();
         let mut pending = Some(first);
-        let (mut ended, mut failed) = (false, None);
+        let mut ended = false;
+        let mut failed = None;
         let mut responder = Responder {
             chat: self.chat.clone(),
             faults: self.faults.clone(),

@@ -215,7 +215,8 @@ impl Chat {
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let name = input::conversation_name(request.conversation)?;
         let purpose = input::purpose("purpose", request.purpose)?;
-        let (message, who) = (input::message_ref(request.message)?, reader.reader()?);
+        let message = input::message_ref(request.message)?;
+        let who = reader.reader()?;
         let message = self
             .service
             .resolve_message((&tenant, &who), (&name, &purpose), message)

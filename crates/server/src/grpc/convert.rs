@@ -187,10 +187,8 @@ pub(super) fn conversation(view: ConversationView) -> proto::Conversation {
         MaybeErased::Erased => unavailable(view.withheld),
     };
     let naming = view.naming.ok().unwrap_or_default();
-    let (desk, people) = (
-        view.desk,
-        Vec::from_iter(view.participants.into_iter().map(participant)),
-    );
+    let desk = view.desk;
+    let people = Vec::from_iter(view.participants.into_iter().map(participant));
     let marker = |(at, seq): (usize, eunoe_types::Seq)| proto::ReadMarker {
         participant: people.get(at).cloned(),
         seq: seq.0,
@@ -202,7 +200,8 @@ pub(super) fn conversation(view: ConversationView) -> proto::Conversation {
         .iter()
         .filter_map(|at| people.get(*at).cloned());
     let lost_removals = lost_removals.collect();
-    let (mut participants, mut former_participants) = (Vec::with_capacity(people.len()), Vec::new());
+    let mut participants = Vec::with_capacity(people.len());
+    let mut former_participants = Vec::new();
     for (at, person) in people.into_iter().enumerate() {
         match desk.removed.contains(&at) {
             true => former_participants.push(person),

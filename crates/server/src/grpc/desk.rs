@@ -94,7 +94,8 @@ impl Desk {
         identity: ClientIdentity,
         request: proto::WatchInboxRequest,
     ) -> ApiResult<ResponseStream<proto::WatchInboxResponse>> {
-        let (faults, has_time) = (self.faults.clone(), request.heads_only);
+        let faults = self.faults.clone();
+        let has_time = request.heads_only;
         let (caller, tenant) = identify(&identity, &request.tenant)?;
         let responses = self.service.watch_inbox(&tenant, &caller, request).await?;
         let respond = move |item: ApiResult<InboxChanges>| {

@@ -52,7 +52,8 @@ impl Erasures {
         request: proto::RequestErasureRequest,
     ) -> ApiResult<proto::RequestErasureResponse> {
         let tenant = auth::tenant(&caller, &request.tenant)?;
-        let (case_id, accessor) = (request.case_id.clone(), auth::accessor(&caller));
+        let case_id = request.case_id.clone();
+        let accessor = auth::accessor(&caller);
         let request = erasure_request(&caller, request)?;
         let requested = match case_id.as_str() {
             "" => self.service.erase(&tenant, &accessor, request).await?,

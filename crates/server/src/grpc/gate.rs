@@ -105,7 +105,8 @@ impl Gate {
     }
 
     fn admit<B>(&self, request: &Request<B>) -> Result<Caller, Status> {
-        let (headers, path) = (request.headers(), request.uri().path());
+        let headers = request.headers();
+        let path = request.uri().path();
         let refuse = |error: ApiError, caller: Option<&ClientIdentity>| {
             if let Some(trail) = &self.trail {
                 let action = audit_of(path).map_or("Authenticate", |(name, _)| name);
@@ -167,7 +168,8 @@ impl Gate {
 
     fn trace<B>(&self, request: &Request<B>, caller: &Arc<ClientIdentity>) -> Option<Arc<audit::Trace>> {
         let path = request.uri().path();
-        let (trail, (name, audit)) = (self.trail.as_ref()?, audit_of(path)?);
+        let trail = self.trail.as_ref()?;
+        let (name, audit) = audit_of(path)?;
         Some(trail.trace(
             (path, name, audit),
             caller,
@@ -176,7 +178,8 @@ impl Gate {
     }
 
     fn frame_check(&self, recipients: Vec<Recipient>) -> FrameCheck {
-        let (readers, faults) = (self.readers.clone(), self.faults.clone());
+        let readers = self.readers.clone();
+        let faults = self.faults.clone();
         Box::new(move || {
             readers
                 .admit(&recipients)
@@ -330,7 +333,8 @@ where
                 let check = refusal.is_some().then(|| self.gate.frame_check(recipients));
                 let mut revoked = self.gate.revoked.until_refused(shared);
                 request.extensions_mut().insert(identity);
-                let (deadline, faults) = (deadline(request.headers()), self.gate.faults.clone());
+                let deadline = deadline(request.headers());
+                let faults = self.gate.faults.clone();
                 let result = respond(self.inner.call(request), deadline, faults.clone());
                 audit::during(audited.clone(), async move {
                     let result = tokio::select! {
@@ -397,11 +401,9 @@ mod tests {
 
     #[test]
     fn certificate_holder_and_token_subject_both_count_as_recipients() {
-        let (world, readers, us) = (
-            TestIssuer::new(),
-            TransferPolicy::default(),
-            Country::from_lower_case("us"),
-        );
+        let world = TestIssuer::new();
+        let readers = TransferPolicy::default();
+        let us = Country::from_lower_case("us");
         readers.set_transfers(us.into_iter().collect());
         let gate = Gate::new(
             Issuers::from_iter([world.issuer()]),

@@ -249,10 +249,8 @@ fn part_input(field: &str, part: proto::Part) -> ApiResult<PartInput> {
             PartContent::Quote(message_id(&format!("{field}.quoted_message_id"), &id)?)
         }
         Some(part::Content::Attachment(attachment)) => {
-            let (id, name) = (
-                format!("{field}.attachment.id"),
-                format!("{field}.attachment.name"),
-            );
+            let id = format!("{field}.attachment.id");
+            let name = format!("{field}.attachment.name");
             bounded(&name, &attachment.name, 1, limits::ATTACHMENT_NAME_BYTES_MAX)?;
             media_type(
                 &format!("{field}.attachment.content_type"),

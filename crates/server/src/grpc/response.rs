@@ -50,7 +50,8 @@ pub(super) async fn respond<E>(
     let Some(deadline) = deadline else {
         return call.await.map(|response| with_reason(response, &faults));
     };
-    let (mut call, mut expiry) = (pin!(call), pin!(sleep_until(deadline)));
+    let mut call = pin!(call);
+    let mut expiry = pin!(sleep_until(deadline));
     let result = poll_fn(|cx| match call.as_mut().poll(cx) {
         Poll::Ready(result) => Poll::Ready(Some(result)),
         // The library has its own timer for the same timeout, started later. Checking the clock ensures that

@@ -104,7 +104,8 @@ impl Rights {
         caller: ClientIdentity,
         mut body: proto::StartConversationRequest,
     ) -> ApiResult<proto::StartConversationResponse> {
-        let (tenant, accessor) = (auth::tenant(&caller, &body.tenant)?, auth::accessor(&caller));
+        let tenant = auth::tenant(&caller, &body.tenant)?;
+        let accessor = auth::accessor(&caller);
         let Some(new) = body.conversation.take() else {
             // A caller who may not write learns that first.
             self.chat.own_writer(&tenant, &accessor).await?;
@@ -162,10 +163,8 @@ impl Rights {
         caller: ClientIdentity,
         body: proto::RecordConsentRequest,
     ) -> ApiResult<proto::RecordConsentResponse> {
-        let (tenant, caller) = (
-            tenant_for(&caller, &body.tenant, Some(&body.subject))?,
-            auth::accessor(&caller),
-        );
+        let tenant = tenant_for(&caller, &body.tenant, Some(&body.subject))?;
+        let caller = auth::accessor(&caller);
         self.chat.count_write(&tenant, &caller).await?;
         self.service.record_consent(&tenant, body, &caller).await
     }
@@ -203,7 +202,8 @@ impl Rights {
         body: proto::CloseCaseRequest,
     ) -> ApiResult<proto::CloseCaseResponse> {
         let tenant = auth::tenant(&caller, &body.tenant)?;
-        let (id, accessor) = (body.case_id.clone(), auth::accessor(&caller));
+        let id = body.case_id.clone();
+        let accessor = auth::accessor(&caller);
         let person = caller.subject.filter(|_| caller.by_token);
         let response = self.service.close_case(&tenant, body, person).await?;
         self.service
@@ -218,10 +218,8 @@ impl Rights {
         mut body: proto::OpenCaseRequest,
     ) -> ApiResult<proto::OpenCaseResponse> {
         own::subject(&caller, &mut body.subject);
-        let (tenant, caller) = (
-            tenant_for(&caller, &body.tenant, Some(&body.subject))?,
-            auth::accessor(&caller),
-        );
+        let tenant = tenant_for(&caller, &body.tenant, Some(&body.subject))?;
+        let caller = auth::accessor(&caller);
         let response = match caller.role == Role::Subject {
             true => Box::pin(self.service.open_own_case(&tenant, body)).await?,
             false => self.service.open_case(&tenant, body).await?,
@@ -238,7 +236,8 @@ impl Rights {
         caller: ClientIdentity,
         body: proto::ExtendCaseRequest,
     ) -> ApiResult<proto::ExtendCaseResponse> {
-        let (tenant, caller) = (auth::tenant(&caller, &body.tenant)?, auth::accessor(&caller));
+        let tenant = auth::tenant(&caller, &body.tenant)?;
+        let caller = auth::accessor(&caller);
         let id = body.case_id.clone();
         let response = self.service.extend_case(&tenant, body).await?;
         self.service
@@ -253,7 +252,8 @@ impl Rights {
         body: proto::RestrictSubjectRequest,
     ) -> ApiResult<proto::RestrictSubjectResponse> {
         let tenant = tenant_for(&caller, &body.tenant, Some(&body.subject))?;
-        let (id, caller) = (body.case_id.clone(), auth::accessor(&caller));
+        let id = body.case_id.clone();
+        let caller = auth::accessor(&caller);
         let response = self.service.restrict_subject(&tenant, body, &caller).await?;
         self.service
             .note_step(&tenant, &id, &caller, CaseStepKind::Restricted)

@@ -68,7 +68,8 @@ pub(super) fn serve(
 ) -> ApiResult<BoxStream<'static, Result<proto::TailConversationsResponse, Status>>> {
     let caller = auth::reading(&identity)?;
     let started = start(chat.clone(), identity.clone(), caller, requests);
-    let (batches, faults) = (stream::once(started).try_flatten().boxed(), faults.clone());
+    let batches = stream::once(started).try_flatten().boxed();
+    let faults = faults.clone();
     let respond = move |batch: ApiResult<Vec<FeedEvent>>| match batch {
         Ok(events) => Ok(proto::TailConversationsResponse {
             events: events.into_iter().map(|it| feed_event(it, &faults)).collect(),

@@ -140,7 +140,8 @@ mod tests {
             retry: Retry::AfterMs(1_200),
             ..ApiError::new(ErrorCode::ResourceExhausted, "TENANT_QUOTA", "over the quota")
         });
-        let (json, response) = (to_json(&full), response(&full));
+        let json = to_json(&full);
+        let response = response(&full);
         assert_eq!(response.status(), StatusCode::TOO_MANY_REQUESTS);
         assert_eq!(response.headers()[RETRY_AFTER], "2");
         for (key, value) in [

@@ -29,7 +29,8 @@ pub(super) fn from_json(json: &[u8], descriptor: MessageDescriptor) -> ApiResult
         Some(b'{') => check_shape(json)?,
         Some(_) => return Err(malformed("the body must be a JSON object in UTF-8".to_owned())),
     }
-    let (mut text, mut track) = (serde_json::Deserializer::from_slice(json), Track::new());
+    let mut text = serde_json::Deserializer::from_slice(json);
+    let mut track = Track::new();
     match DynamicMessage::deserialize(
         descriptor,
         serde_path_to_error::Deserializer::new(&mut text, &mut track),
@@ -55,7 +56,8 @@ fn cause(error: &serde_json::Error) -> String {
 }
 
 fn invalid_field(path: &str, error: &serde_json::Error) -> ApiError {
-    let (cause, mut path) = (cause(error), path.trim_matches(['.', '?']).to_owned());
+    let cause = cause(error);
+    let mut path = path.trim_matches(['.', '?']).to_owned();
     let quoted = |prefix: &str| cause.strip_prefix(prefix).map(|rest| rest.trim_matches('\''));
     let is_name = |name: &&str| {
         name.len() <= NAME_BYTES_MAX
@@ -97,7 +99,8 @@ fn invalid_field(path: &str, error: &serde_json::Error) -> ApiError {
 /// Checks the syntax and the limits before any message is built. A repeated key is refused, because one of its
 /// values would be lost.
 fn check_shape(json: &[u8]) -> ApiResult<()> {
-    let (mut text, values) = (serde_json::Deserializer::from_slice(json), Cell::new(0));
+    let mut text = serde_json::Deserializer::from_slice(json);
+    let values = Cell::new(0);
     let shape = Shape {
         depth: 0,
         values: &values,

@@ -15,7 +15,9 @@ const INTRODUCTION: &str = "Eunoe's client API as canonical protobuf JSON. A req
 
 /// Returns the document for all methods that a client can call.
 pub fn document() -> Value {
-    let (mut paths, mut tags, mut schemas) = (Map::new(), Vec::new(), Schemas::default());
+    let mut paths = Map::new();
+    let mut tags = Vec::new();
+    let mut schemas = Schemas::default();
     for service in POOL
         .services()
         .filter(|service| service.full_name().starts_with("eunoe."))
@@ -101,7 +103,8 @@ struct Schemas(Map<String, Value>);
 
 impl Schemas {
     fn operation(&mut self, method: &MethodDescriptor, roles: &[Role]) -> Value {
-        let (mut input, output) = (self.message(&method.input()), self.message(&method.output()));
+        let mut input = self.message(&method.input());
+        let output = self.message(&method.output());
         if method.is_client_streaming() {
             input = json!({"type": "array", "items": input});
         }
@@ -223,7 +226,8 @@ mod tests {
             paths.len(),
             "two services have a method of the same name"
         );
-        let (text, schemas) = (document.to_string(), &document["components"]["schemas"]);
+        let text = document.to_string();
+        let schemas = &document["components"]["schemas"];
         for rest in text.split("#/components/schemas/").skip(1) {
             let (name, _) = rest.split_once('"').unwrap();
             assert!(schemas[name].is_object(), "{name}");

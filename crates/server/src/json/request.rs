@@ -159,7 +159,8 @@ impl Reader {
                 Err(incomplete())
             };
         }
-        let (flags, length) = (self.buffer.get_u8(), self.buffer.get_u32() as usize);
+        let flags = self.buffer.get_u8();
+        let length = self.buffer.get_u32() as usize;
         if flags != 0 && !(flags == COMPRESSED && self.call.is_gzip) {
             return Err(malformed("a message has no valid Connect envelope".to_owned()));
         }
@@ -180,7 +181,9 @@ impl Reader {
         if self.call.is_gzip && self.count == 0 {
             self.buffer = self.whole().await?.into();
         }
-        let (mut start, mut length, mut scanner) = (None, 0, Scanner::default());
+        let mut start = None;
+        let mut length = 0;
+        let mut scanner = Scanner::default();
         while self.fill(length + 1).await? {
             for byte in &self.buffer[length..] {
                 if start.is_none() && !b" \t\r\n[,]\xef\xbb\xbf".contains(byte) {
@@ -279,7 +282,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_stream_is_split_wherever_its_pieces_end() {
-        let (first, second) = (r#"{"tenant":"}\"\\"}"#, "{\n \"tenant\": \"{\"\n}");
+        let first = r#"{"tenant":"}\"\\"}"#;
+        let second = "{\n \"tenant\": \"{\"\n}";
         let lines = format!("\u{feff}{first}\r\n{second}\n");
         let envelopes = [
             framed(0, first.as_bytes()),

@@ -48,7 +48,8 @@ pub(super) fn agent(claim: Option<&Value>) -> Result<Option<String>, TokenError>
 /// Returns the time of issue. One after `latest`, such as one in milliseconds, counts as missing: it would
 /// otherwise be newer than every revocation.
 pub(super) fn issued(claim: &Value, latest: SystemTime) -> Option<TimeMs> {
-    let (seconds, latest) = (claim.as_f64()?, latest.duration_since(UNIX_EPOCH).ok()?);
+    let seconds = claim.as_f64()?;
+    let latest = latest.duration_since(UNIX_EPOCH).ok()?;
     (seconds <= latest.as_secs_f64()).then_some(TimeMs((seconds * 1_000.0) as u64))
 }
 

@@ -203,7 +203,8 @@ impl Issuer {
         if header.crit.is_some() {
             return Err(TokenError::Malformed);
         }
-        let (id, keys) = (header.kid.ok_or(TokenError::NoKeyId)?, self.keys(now));
+        let id = header.kid.ok_or(TokenError::NoKeyId)?;
+        let keys = self.keys(now);
         let Some(mut of_id) = keys.by_id.get(&id).map(|keys| keys.iter()) else {
             self.inner.source.note_unknown_key();
             return Err(TokenError::UnknownKey);

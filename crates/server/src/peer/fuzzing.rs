@@ -36,7 +36,8 @@ pub(crate) const MESSAGES: &[Reader] = &[
     }),
     ("change", |bytes| {
         read(bytes, |request: proto::ChangeGroupRequest| {
-            let (change, allow) = (request.change, request.allow_no_spare);
+            let change = request.change;
+            let allow = request.allow_no_spare;
             change
                 .and_then(|change| changes::read_change(change, allow))
                 .is_some()

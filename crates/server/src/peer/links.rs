@@ -108,7 +108,8 @@ impl PeerLinks {
 
     /// Records whether a node responded. Logs only the start and the end of an outage.
     pub(super) fn record_outcome<T>(&self, node: NodeId, result: &Result<T, TransportError>) {
-        let (outages, now) = (&self.inner.outages, Instant::now());
+        let outages = &self.inner.outages;
+        let now = Instant::now();
         match result {
             Ok(_) | Err(TransportError::Refused | TransportError::Removed) => {
                 if outages.record_response(node, now) {

@@ -49,7 +49,9 @@ mod tests {
 
     #[test]
     fn alternating_failures_and_responses_are_one_outage() {
-        let (outages, node, started) = (Outages::default(), NodeId(2), Instant::now());
+        let outages = Outages::default();
+        let node = NodeId(2);
+        let started = Instant::now();
         let at = |second| started + Duration::from_secs(second);
         for second in 0..20 {
             assert_eq!(outages.record_failure(node, at(second)), second == 0);

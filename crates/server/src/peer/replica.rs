@@ -41,10 +41,8 @@ impl PeerClient {
 #[tonic::async_trait]
 impl ReplicaCalls for PeerClient {
     async fn describe_replicas(&self, to: NodeId) -> Result<DescribeReplicasResponse, TransportError> {
-        let (mut link, request) = (
-            self.link(to)?,
-            with_timeout(DescribeReplicasRequest {}, DESCRIBE_TIMEOUT),
-        );
+        let mut link = self.link(to)?;
+        let request = with_timeout(DescribeReplicasRequest {}, DESCRIBE_TIMEOUT);
         Ok(within(DESCRIBE_TIMEOUT, link.client.describe_replicas(request))
             .await?
             .into_inner())
@@ -55,7 +53,8 @@ impl ReplicaCalls for PeerClient {
         to: NodeId,
         request: MeasureUsageRequest,
     ) -> Result<MeasureUsageResponse, TransportError> {
-        let (mut link, request) = (self.link(to)?, with_timeout(request, MEASURE_TIMEOUT));
+        let mut link = self.link(to)?;
+        let request = with_timeout(request, MEASURE_TIMEOUT);
         Ok(within(MEASURE_TIMEOUT, link.client.measure_usage(request))
             .await?
             .into_inner())

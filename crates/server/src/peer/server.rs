@@ -126,7 +126,8 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
     ) -> Result<Response<Self::RaftAppendStream>, Status> {
         let peer = self.full_node(&request)?;
         let mut requests = request.into_inner();
-        let (raft, directory) = (Arc::clone(&self.raft), self.directory.clone());
+        let raft = Arc::clone(&self.raft);
+        let directory = self.directory.clone();
         let answers = async move {
             let Some(first) = requests.message().await? else {
                 return Ok(stream::empty().boxed());
@@ -171,7 +172,8 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         let peer = identity(&request)?;
         let parent = trace::remote(request.metadata());
         let ProposeRequest { group, command } = request.into_inner();
-        let (from, group) = (peer.node, GroupId(group));
+        let from = peer.node;
+        let group = GroupId(group);
         authorise_group(&self.directory, &peer, group)?;
         let proposed = self.handler.propose(from, group, command);
         let labels = [Attribute::Group(group)];
@@ -250,7 +252,8 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         &self,
         request: Request<Streaming<FollowRequest>>,
     ) -> Result<Response<Self::FollowStream>, Status> {
-        let (peer, handler) = (self.full_node(&request)?, Arc::clone(&self.handler));
+        let peer = self.full_node(&request)?;
+        let handler = Arc::clone(&self.handler);
         Ok(Response::new(serve_changes(
             handler,
             self.directory.clone(),

@@ -154,7 +154,8 @@ impl HolderService for Holder {
     ) -> Result<Response<ListSharesResponse>, Status> {
         let held = self.with_vault(|holder| {
             // A key server may still have the key that encrypted a destroyed share. Never offer that share.
-            let (mut slots, pending) = (holder.vault.list()?, holder.vault.pending()?);
+            let mut slots = holder.vault.list()?;
+            let pending = holder.vault.pending()?;
             slots.retain(|slot| !pending.contains(slot));
             Ok(slots)
         });

@@ -180,7 +180,8 @@ async fn start(
 }
 
 async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Result<Restored, RestoreError> {
-    let (config, target) = (context.config, context.target);
+    let config = context.config;
+    let target = context.target;
     let states = target.states(config)?;
     let own = config.member(config.node_id).ok_or(RestoreError::NotSingleNode)?;
     let node = Node {
@@ -261,10 +262,8 @@ impl RestoreContext<'_> {
         node: &Node,
         set: &SetManifest,
     ) -> Result<(), RestoreError> {
-        let (name, into) = (
-            set.header.name(),
-            self.target.scratch().join(set.header.kind.name()),
-        );
+        let name = set.header.name();
+        let into = self.target.scratch().join(set.header.kind.name());
         tracing::info!(
             set = set.header.kind.name(),
             name,

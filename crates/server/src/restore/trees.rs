@@ -73,7 +73,8 @@ impl NeededShares {
 
     /// Returns the holders that offer their shares, and those that are unreachable.
     fn holders(&self, offers: &[Offer]) -> (Vec<NodeId>, Vec<NodeId>) {
-        let (mut present, mut unreachable) = (Vec::new(), Vec::new());
+        let mut present = Vec::new();
+        let mut unreachable = Vec::new();
         for (node, offer) in offers {
             match (self.slots.get(node), offer) {
                 (Some(slot), Some(shares)) if shares.contains(slot) => present.push(*node),
@@ -103,8 +104,10 @@ pub(super) async fn choose(
     node: &Node,
     sets: Vec<Set>,
 ) -> Result<SelectedKeyTrees, RestoreError> {
-    let (mut refusal, mut passed_over) = (None, Vec::new());
-    let (mut offered, mut rolled_back) = (None::<BTreeSet<u64>>, None);
+    let mut refusal = None;
+    let mut passed_over = Vec::new();
+    let mut offered = None::<BTreeSet<u64>>;
+    let mut rolled_back = None;
     for set in sets {
         let header = set.0.header;
         if offered
@@ -171,7 +174,8 @@ pub(super) async fn choose(
 /// Logs that key trees cannot be decrypted. Returns a node that had stored a share of their root, and now offers only
 /// earlier shares.
 fn skip((set, _): &Set, root: &RootRow, offers: &[Offer]) -> Option<NodeId> {
-    let (name, epoch) = (set.header.name(), set.header.epoch);
+    let name = set.header.name();
+    let epoch = set.header.epoch;
     tracing::warn!(
         name,
         epoch,
@@ -207,7 +211,9 @@ async fn load_control_state(
 
 fn sufficiency(needed: &NeededShares, offers: &[Offer]) -> ShareSufficiency {
     let (present, unreachable) = needed.holders(offers);
-    let (have, may_have, needed) = (present.len(), unreachable.len(), needed.threshold);
+    let have = present.len();
+    let may_have = unreachable.len();
+    let needed = needed.threshold;
     match (have >= needed, have + may_have >= needed) {
         (true, _) => ShareSufficiency::Enough,
         (false, true) => ShareSufficiency::Undetermined,
@@ -226,7 +232,8 @@ fn partition_by_share(
     probed: Vec<(OldClusterNode, ProbeResult)>,
     needed: &NeededShares,
 ) -> (Vec<OfferedShare>, Vec<OfferedShare>) {
-    let (mut holders, mut others) = (Vec::new(), Vec::new());
+    let mut holders = Vec::new();
+    let mut others = Vec::new();
     for (old_node, result) in probed {
         if let Some(slot) = needed.slots.get(&old_node.node).filter(|slot| result.has(**slot)) {
             holders.push((old_node, *slot));
@@ -319,7 +326,8 @@ mod tests {
 
     #[test]
     fn newer_trees_are_not_skipped_while_a_holder_is_unreachable() {
-        let (newer, older): (Option<&[u64]>, Option<&[u64]>) = (Some(&[4, 5]), Some(&[4]));
+        let newer: Option<&[u64]> = Some(&[4, 5]);
+        let older: Option<&[u64]> = Some(&[4]);
         assert_eq!(check(5, [newer, older, None]), ShareSufficiency::Undetermined);
         assert_eq!(check(5, [newer, older, older]), ShareSufficiency::Insufficient);
         assert_eq!(check(5, [newer, newer, None]), ShareSufficiency::Enough);
@@ -346,7 +354,8 @@ mod tests {
     /// shares.
     #[test]
     fn voters_without_a_share_count_towards_the_old_majority() {
-        let (voters, share) = ([[1, 2, 3].map(NodeId).to_vec()], || Some(vec![slot(4)]));
+        let voters = [[1, 2, 3].map(NodeId).to_vec()];
+        let share = || Some(vec![slot(4)]);
         let offers: [Offer; 5] = [
             (NodeId(1), share()),
             (NodeId(2), None),

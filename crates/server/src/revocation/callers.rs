@@ -50,7 +50,8 @@ impl RevokedCallers {
 
     /// Completes with the error for a call in progress when [`check`](Self::check) starts to fail.
     pub(crate) fn until_refused(&self, caller: Arc<ClientIdentity>) -> BoxFuture<'static, ApiError> {
-        let (callers, mut changes) = (self.clone(), self.revocations.watch());
+        let callers = self.clone();
+        let mut changes = self.revocations.watch();
         Box::pin(async move {
             loop {
                 if let Err(error) = callers.check(&caller) {

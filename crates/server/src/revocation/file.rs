@@ -88,7 +88,8 @@ mod tests {
 
     #[test]
     fn comments_colons_and_windows_line_endings_are_accepted() {
-        let (plain, colons) = ("0a".repeat(32), ["0B"; 32].join(":"));
+        let plain = "0a".repeat(32);
+        let colons = ["0B"; 32].join(":");
         let text = format!("\u{feff}# stolen\r\n\r\n {plain} # laptop\r\n{colons}");
         assert_eq!(parse(text.as_bytes()), Ok([[10; 32], [11; 32]].into()));
         assert_eq!(parse(format!("{plain}  -\n").as_bytes()), Ok([[10; 32]].into()));
@@ -99,7 +100,8 @@ mod tests {
     #[test]
     fn an_unusable_file_lifts_no_revocation_and_is_reported_once() {
         let dir = tempfile::tempdir().unwrap();
-        let (path, revocations) = (dir.path().join("revoked"), Revocations::default());
+        let path = dir.path().join("revoked");
+        let revocations = Revocations::default();
         let config = TlsConfig {
             ca: PathBuf::new(),
             ca_grant: eunoe_types::Grant::all(),

@@ -184,7 +184,8 @@ fn observe_seal(shared: &Arc<NodeContext>) {
 
 /// Registers the counters of rounds and frames.
 pub(super) fn observe_rounds(raft: &RaftNode) {
-    let (rounds, frames) = (raft.counts(), raft.counts());
+    let rounds = raft.counts();
+    let frames = raft.counts();
     observe(&metrics::ROUNDS, move |observed| {
         observed.set(rounds.rounds() as f64, &[])
     });
@@ -398,7 +399,8 @@ fn observe_rights(shared: &Arc<NodeContext>, ledger: &Arc<Ledger>) {
         observed.set(ledger.pending() as f64, &[]);
     });
     of_control(shared, &metrics::HOLDS_DUE, |view, observed| {
-        let (holds, now) = (control::holds(view, None)?, env::now());
+        let holds = control::holds(view, None)?;
+        let now = env::now();
         let due = holds
             .iter()
             .filter(|(_, _, hold)| !hold.is_released && hold.review <= now);

@@ -43,10 +43,8 @@ pub(super) async fn finish(shared: &NodeContext, ledger: &AccessLedger) -> Resul
 
 /// Closes the run in the file. It does not keep the services alive.
 pub(super) fn close_earlier(shared: &NodeContext, ledger: &Arc<AccessLedger>) {
-    let (path, ledger) = (
-        shared.config.data_dir.join(LEDGER_RUN_FILE),
-        Arc::downgrade(ledger),
-    );
+    let path = shared.config.data_dir.join(LEDGER_RUN_FILE);
+    let ledger = Arc::downgrade(ledger);
     // Without the file, the run stays a gap.
     let Some(boot) = std::fs::read(&path)
         .ok()

@@ -74,7 +74,8 @@ pub async fn run(config: Config) -> Result<(), NodeError> {
             .await
             .map_err(|_| NodeError::Panicked)??
     };
-    let (log, states) = (disk.log.clone(), Arc::clone(&disk.states));
+    let log = disk.log.clone();
+    let states = Arc::clone(&disk.states);
     let network = NetworkStack::open(&config)?;
     let core = Node::new(parts(config, disk, &network))?;
     let telemetry = Telemetry::start(&core.shared.config, &network.material, &network.directory)?;
@@ -142,8 +143,10 @@ pub fn raft_config(config: &Config) -> RaftConfig {
 fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<SegmentLog, RocksStates> {
     let switches = TestSwitches::read(config.development);
     let raft = raft_config(&config);
-    let (identity, material) = (config.clone(), network.material.clone());
-    let (described, scrub_file) = (material.clone(), Some(config.data_dir.join(SCRUB_FILE)));
+    let identity = config.clone();
+    let material = network.material.clone();
+    let described = material.clone();
+    let scrub_file = Some(config.data_dir.join(SCRUB_FILE));
     NodeComponents {
         config,
         raft,
@@ -171,7 +174,8 @@ fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<S
 
 async fn serve(core: &Node, network: &NetworkStack, log: &SegmentLog) -> Result<(), NodeError> {
     let shared = &core.shared;
-    let (stop_clients, stop_peers) = (CancellationToken::new(), CancellationToken::new());
+    let stop_clients = CancellationToken::new();
+    let stop_peers = CancellationToken::new();
     let transparency_log = Arc::new(TransparencyLog::new(Arc::clone(shared))?);
     let admin = services::admin(core, &transparency_log, &stop_peers).await?;
     let peer_service = services::peers(core, network, &stop_peers).await?;
@@ -306,7 +310,8 @@ fn cluster_context(
     backups: Option<Arc<Backups>>,
 ) -> Result<ClusterContext, NodeError> {
     let shared = &core.shared;
-    let (for_vaults, for_approval) = (Arc::clone(shared), Arc::clone(shared));
+    let for_vaults = Arc::clone(shared);
+    let for_approval = Arc::clone(shared);
     Ok(ClusterContext {
         people: Arc::clone(people),
         shared: Arc::clone(shared),

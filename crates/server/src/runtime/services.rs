@@ -73,7 +73,8 @@ pub(super) async fn admin(
     let shared = &core.shared;
     let address = shared.config.listen.admin;
     let listener = listen(address).await?;
-    let (health, stop) = (shared.health.clone(), stop.clone().cancelled_owned());
+    let health = shared.health.clone();
+    let stop = stop.clone().cancelled_owned();
     let routes = log::routes(Arc::clone(log)).merge(super::stop_check::routes(core));
     let served = async move {
         let served = admin::serve(listener, health, routes, stop).await;
@@ -96,7 +97,8 @@ fn watch_files(shared: &Arc<NodeContext>, network: &NetworkStack) {
             observed.set(trust.seconds_left(env::now()) as f64, &[]);
         }
     });
-    let (presented, directory) = (material.clone(), network.directory.clone());
+    let presented = material.clone();
+    let directory = network.directory.clone();
     shared.spawn(tls_key::follow_keys(Arc::clone(shared), move || presented.own()));
     let certificates = reload::poll_files("certificates", move || {
         material.reload(|own| directory.admits(own))
@@ -120,11 +122,13 @@ pub(super) async fn peers(
     network: &NetworkStack,
     stop: &CancellationToken,
 ) -> Result<Service, NodeError> {
-    let (shared, directory) = (&core.shared, &network.directory);
+    let shared = &core.shared;
+    let directory = &network.directory;
     watch_files(shared, network);
     let listener = listen(shared.config.listen.peer).await?;
     let acceptor = Acceptor::peers(&network.material, directory.clone(), HandshakeLimits::default())?;
-    let (id, raft) = (shared.config.node_id, core.raft.clone());
+    let id = shared.config.node_id;
+    let raft = core.raft.clone();
     let service = PeerServer::new(id, raft, core.handler(), directory.clone());
     let router = peer_server().add_service(service);
     let stop = stop.clone().cancelled_owned();
@@ -227,7 +231,8 @@ fn with_accountability(routes: Routes, service: Accountability) -> Routes {
 fn gate(core: &Node, network: &NetworkStack, people: Arc<PolicyGate>) -> Gate {
     let shared = &core.shared;
     let revocations = shared.directory.revocations().clone();
-    let (health, readers) = (shared.health.clone(), core.readers.clone());
+    let health = shared.health.clone();
+    let readers = core.readers.clone();
     Gate::new(network.issuers.clone(), grpc::roles, health, readers).refusing(RevokedCallers::new(
         revocations,
         Arc::clone(&shared.keyring),
@@ -246,7 +251,8 @@ fn client_acceptor(
         connections_per_address: limits.client_connections_per_address,
         ..HandshakeLimits::default()
     };
-    let (revocations, tokens) = (shared.directory.revocations(), !network.issuers.all().is_empty());
+    let revocations = shared.directory.revocations();
+    let tokens = !network.issuers.all().is_empty();
     let acceptor = Acceptor::clients(&network.material, revocations, tokens, handshakes)?;
     Ok(acceptor.on_refusal(move |reason| trail.count_handshake(reason)))
 }
@@ -322,7 +328,8 @@ async fn client_service(
         .add_service(policies)
         .add_service(cluster);
     let stop = stop.clone().cancelled_owned();
-    let (streams, web) = (shared.config.limits.streams_per_connection, &shared.config.web);
+    let streams = shared.config.limits.streams_per_connection;
+    let web = &shared.config.web;
     if web.is_open() {
         let router = web_server(web, streams, gate).add_routes(services);
         let served = serve(

@@ -54,7 +54,8 @@ mod tests {
     #[tokio::test]
     async fn it_acts_after_consecutive_failures_while_the_runtime_is_blocked() {
         let checks = Arc::new(AtomicU32::new(0));
-        let (counted, (acted, action)) = (Arc::clone(&checks), mpsc::channel());
+        let counted = Arc::clone(&checks);
+        let (acted, action) = mpsc::channel();
         // One success, just before the limit, restarts the count.
         let is_hung = move || counted.fetch_add(1, Ordering::Relaxed) + 1 != FAILURES_MAX;
         let act = move || acted.send(()).unwrap();

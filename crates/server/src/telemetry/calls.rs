@@ -52,7 +52,8 @@ where
 
     fn call(&mut self, request: Request<In>) -> Self::Future {
         let mut call = Call::start(&request);
-        let (span, is_load) = (call.span.clone(), super::load::is_counted(request.uri().path()));
+        let span = call.span.clone();
+        let is_load = super::load::is_counted(request.uri().path());
         let response = {
             // The gate checks the request before the future exists, and records the caller's role on the
             // span.

@@ -37,7 +37,8 @@ fn bucket(latency: Duration) -> usize {
 
 /// Returns the upper bound of the bucket that has this share of the calls, in microseconds.
 fn percentile(counts: &[u64], percent: u64) -> u64 {
-    let (wanted, mut seen) = ((counts.iter().sum::<u64>() * percent).div_ceil(100), 0);
+    let wanted = (counts.iter().sum::<u64>() * percent).div_ceil(100);
+    let mut seen = 0;
     let at = counts.iter().position(|count| {
         seen += count;
         seen >= wanted.max(1)
@@ -50,7 +51,8 @@ pub(crate) async fn sample(shared: Arc<NodeContext>, log: Arc<dyn LogEngine>) ->
     let mut samples = VecDeque::new();
     loop {
         let calls = CALLS.each_ref().map(|count| count.load(Ordering::Relaxed));
-        let (now, written) = (Instant::now(), log.stats().bytes);
+        let now = Instant::now();
+        let written = log.stats().bytes;
         samples.push_front((now, calls, written));
         samples.truncate(SAMPLES);
         let (then, before, written_before) = samples[samples.len() - 1];

@@ -52,7 +52,8 @@ mod tests {
 
     #[test]
     fn each_cause_is_logged_once_a_minute_with_its_count() {
-        let (mut causes, start) = (Causes(BTreeMap::new()), Instant::now());
+        let mut causes = Causes(BTreeMap::new());
+        let start = Instant::now();
         let due = [
             ("a", 0),
             ("a", 1),

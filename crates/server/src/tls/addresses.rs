@@ -70,7 +70,8 @@ mod tests {
     fn an_address_is_limited_and_permits_are_released_on_drop() {
         let addresses = Arc::new(AddressLimiter::new(2));
         let count = |from: &str| addresses.count(from.parse().unwrap());
-        let (one, _two) = (count("10.0.0.1").unwrap(), count("::ffff:10.0.0.1").unwrap());
+        let one = count("10.0.0.1").unwrap();
+        let _two = count("::ffff:10.0.0.1").unwrap();
         assert!(count("10.0.0.1").is_none());
         let other = count("10.0.0.2");
         assert!(other.is_some());

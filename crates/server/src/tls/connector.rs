@@ -69,7 +69,8 @@ impl PeerConnector {
         node: NodeId,
         entry: &PeerEntry,
     ) -> Result<Self, TlsError> {
-        let (expected, revocations) = (entry.clone(), directory.revocations().clone());
+        let expected = entry.clone();
+        let revocations = directory.revocations().clone();
         let admits = move |peer: &PeerIdentity| expected.matches(peer) && directory.admits(peer);
         Ok(Self {
             revocations,

@@ -428,7 +428,8 @@ mod tests {
 
     #[test]
     fn a_scope_includes_its_tenants() {
-        let (acme, other) = (TenantId::new("acme").unwrap(), TenantId::new("other").unwrap());
+        let acme = TenantId::new("acme").unwrap();
+        let other = TenantId::new("other").unwrap();
         assert!(TenantScope::Any.includes(&other));
         assert!(TenantScope::Name(acme.clone()).includes(&acme));
         assert!(!TenantScope::Name(acme).includes(&other));

@@ -130,7 +130,9 @@ impl Acceptor<ClientConnection> {
         tokens: bool,
         limits: HandshakeLimits,
     ) -> Result<Self, TlsError> {
-        let (realm, revoked, watched) = (material.realm(), revocations.clone(), revocations.clone());
+        let realm = material.realm();
+        let revoked = revocations.clone();
+        let watched = revocations.clone();
         let admit = move |certificate: Option<&[u8]>| match certificate {
             Some(certificate) => {
                 let mut identity = identity::client(certificate, realm).ok()?;
@@ -166,7 +168,8 @@ impl Acceptor<PeerIdentity> {
         directory: PeerDirectory,
         limits: HandshakeLimits,
     ) -> Result<Self, TlsError> {
-        let (own, known) = (material.clone(), directory.clone());
+        let own = material.clone();
+        let known = directory.clone();
         let revocations = directory.revocations().clone();
         let eviction = move |peer: &PeerIdentity| {
             let refused = known.until_rejected(*peer, GroupId::CONTROL);
@@ -304,7 +307,8 @@ async fn accept<I: ConnectionIdentity>(
     let connections = Arc::new(Semaphore::new(limits.connections_max));
     let addresses = Arc::new(AddressLimiter::new(limits.connections_per_address));
     let acceptor = Arc::new(acceptor);
-    let (mut handshakes, mut last_warning) = (JoinSet::new(), None);
+    let mut handshakes = JoinSet::new();
+    let mut last_warning = None;
     loop {
         while handshakes.try_join_next().is_some() {}
         if handshakes.len() >= limits.handshakes_max {
@@ -330,7 +334,9 @@ async fn accept<I: ConnectionIdentity>(
             }
             continue;
         };
-        let (acceptor, close, ready) = (Arc::clone(&acceptor), close.clone(), ready.clone());
+        let acceptor = Arc::clone(&acceptor);
+        let close = close.clone();
+        let ready = ready.clone();
         handshakes.spawn(async move {
             let handshake = acceptor.handshake(tcp, close, (permit, address_permit));
             match tokio::time::timeout(limits.deadline, handshake).await {

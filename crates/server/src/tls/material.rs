@@ -187,7 +187,8 @@ impl TlsMaterial {
     ) -> Result<Loaded, TlsError> {
         let Inner { config, realm, .. } = &*self.inner;
         let loaded = files.parse(config, *realm, &self.inner.provider)?;
-        let (own, new) = (self.own(), loaded.own);
+        let own = self.own();
+        let new = loaded.own;
         if new.node != own.node {
             return Err(TlsError::OtherNode(new.node));
         }

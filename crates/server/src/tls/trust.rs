@@ -22,7 +22,8 @@ pub(super) fn describe(
 ) -> Option<Trust> {
     let (own, intermediates) = chain.split_first()?;
     let own = ParsedCertificate::try_from(own).ok()?;
-    let (now, algorithms) = (UnixTime::now(), provider.signature_verification_algorithms.all);
+    let now = UnixTime::now();
+    let algorithms = provider.signature_verification_algorithms.all;
     let issuers = authorities.iter().filter_map(|authority| {
         let mut alone = RootCertStore::empty();
         alone.add(authority.clone()).ok()?;

@@ -122,7 +122,8 @@ fn key_erased_leaf(view: &dyn StateView, switched: u64, commit: &[u8; 32]) -> Re
 /// Returns the holders of an epoch's root and the nodes that had it in memory.
 fn concerned(view: &dyn StateView, epoch_start: u64, switched: u64) -> Result<BTreeSet<u64>, Fault> {
     let malformed = |_| Fault::broken("a leaf of the transparency log lacks the fields of its type");
-    let (root, switch) = (leaf(view, epoch_start)?, leaf(view, switched)?);
+    let root = leaf(view, epoch_start)?;
+    let switch = leaf(view, switched)?;
     let mut nodes: BTreeSet<u64> = read(&root)?
         .numbers("holders")
         .map_err(malformed)?
@@ -165,7 +166,8 @@ struct AttestationCollector<'a> {
 impl AttestationCollector<'_> {
     /// Adds the first attestation of each node concerned, the keys that signed it, and the log's own summary.
     fn collect(mut self, epoch_start: u64) -> Result<Entries, Fault> {
-        let (mut from, mut scanned) = (epoch_start, 0);
+        let mut from = epoch_start;
+        let mut scanned = 0;
         while scanned < EVENTS_MAX {
             let events = control::cluster_events(self.view, from, EVENTS)?;
             let Some(last) = events.last() else { break };
@@ -212,7 +214,8 @@ impl AttestationCollector<'_> {
                 self.entries.extend(signed);
             }
             "eunoe/epoch-destroyed@v1" if index > self.switched => {
-                let (before, full) = (number("destroyed_before"), number("full_before"));
+                let before = number("destroyed_before");
+                let full = number("full_before");
                 let is_new = before > self.epoch;
                 if is_new && (full > self.epoch || !self.has_summary) {
                     let evidence = self.evidence(index)?;

@@ -55,7 +55,8 @@ async fn request_cosignature(
     signed: &SignedCheckpoint,
 ) -> Option<SignatureLine> {
     let control = shared.group(GroupId::CONTROL)?;
-    let (witness_client, signed) = (Arc::clone(client), signed.clone());
+    let witness_client = Arc::clone(client);
+    let signed = signed.clone();
     let prove = move |old, new| match control.with_view(|view| prove_consistency(&LogTree(view), old, new)) {
         Ok(Ok(proof)) => Ok(proof),
         Ok(Err(_)) => Err(Fault::broken("the transparency log has a gap")),
@@ -65,7 +66,8 @@ async fn request_cosignature(
         .blocking(move || witness_client.request_cosignature(&signed, prove))
         .await
         .ok()?;
-    let (witness, evidence) = (client.key().name(), &shared.rollback_evidence);
+    let witness = client.key().name();
+    let evidence = &shared.rollback_evidence;
     match answer {
         Ok(cosignature) => {
             evidence.set_witness(witness.to_string(), false);

@@ -36,7 +36,8 @@ async fn a_valid_certificate_identifies_its_node() {
 async fn an_invalid_certificate_is_rejected_with_the_reason() {
     let authority = Authority::new();
     let approver = Node::new(&authority, 1).await;
-    let (own, approver) = (&approver, approver.material(&authority));
+    let own = &approver;
+    let approver = approver.material(&authority);
     let path = format!("site/{SITE}/node/4");
     let uri = format!("spiffe://{REALM}/{path}");
     let of_another_realm = format!("spiffe://{}/{path}", "0f".repeat(16));

@@ -145,7 +145,8 @@ impl TransferSigner for TestSigner {
     }
 
     fn are_signed(&self, recipient: NodeId, keys: &[u8], signature: &[u8]) -> bool {
-        let (message, signature) = (signed(self.0, keys), signature.try_into().unwrap());
+        let message = signed(self.0, keys);
+        let signature = signature.try_into().unwrap();
         let checked =
             Statement::HandOver.verify((&[0; 16], &message), &key_of(recipient).public_key(), signature);
         checked.is_ok()
@@ -392,7 +393,8 @@ impl Pair {
         let caller = Node::at(&authority, 2, caller).await;
         let server_directory = PeerDirectory::new(policy, [server.entry(), caller.entry()]);
         let caller_directory = PeerDirectory::new(policy, [server.entry(), caller.entry()]);
-        let (echo, handler) = (Echo::default(), Arc::new(Handler::default()));
+        let echo = Echo::default();
+        let handler = Arc::new(Handler::default());
         let limits = HandshakeLimits::default();
         let acceptor =
             Acceptor::peers(&server.material(&authority), server_directory.clone(), limits).unwrap();
@@ -408,7 +410,8 @@ impl Pair {
         let listener = server.listener.take().unwrap();
         tokio::spawn(serve::serve(listener, acceptor, router, Duration::ZERO, stopped));
         let links = PeerLinks::new(caller.material(&authority), caller_directory.clone());
-        let (client, transport) = (PeerClient::new(links.clone()), GrpcTransport::new(links));
+        let client = PeerClient::new(links.clone());
+        let transport = GrpcTransport::new(links);
         let _stop = stop.drop_guard();
         Self {
             authority,

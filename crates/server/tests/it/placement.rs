@@ -123,9 +123,11 @@ async fn a_stricter_policy_closes_open_streams() {
 #[tokio::test]
 async fn a_node_that_is_removed_keeps_no_connection() {
     let authority = Authority::new();
-    let (mut server, caller) = (Node::new(&authority, 1).await, Node::new(&authority, 2).await);
+    let mut server = Node::new(&authority, 1).await;
+    let caller = Node::new(&authority, 2).await;
     let directory = PeerDirectory::new(Policy::Eu27, [server.entry(), caller.entry()]);
-    let (material, limits) = (server.material(&authority), HandshakeLimits::default());
+    let material = server.material(&authority);
+    let limits = HandshakeLimits::default();
     let acceptor = Acceptor::peers(&material, directory.clone(), limits).unwrap();
     let listener = server.listener.take().unwrap();
     let mut incoming = acceptor.incoming(listener, CancellationToken::new());
@@ -133,7 +135,8 @@ async fn a_node_that_is_removed_keeps_no_connection() {
     let tls = authority.tls(&caller.issued, &[&TLS13]);
     let name = ServerName::try_from("localhost").unwrap();
     let (connected, accepted) = tokio::join!(tls.connect(name, tcp), incoming.next());
-    let (_stays, mut accepted) = (connected.unwrap(), accepted.unwrap().unwrap());
+    let _stays = connected.unwrap();
+    let mut accepted = accepted.unwrap().unwrap();
     directory.replace_removed([caller.entry()]);
     directory.replace([server.entry()]);
     let closed = timeout(CALL_TIMEOUT, accepted.read_u8()).await;
@@ -174,7 +177,9 @@ async fn a_suspended_node_cannot_request_changes() {
 #[tokio::test]
 async fn a_suspended_node_gets_no_rows_and_its_stream_of_changes_ends() {
     let pair = Pair::new().await;
-    let (server, group, rows) = (pair.server.id, GroupId(1), Bytes::from_static(b"rows"));
+    let server = pair.server.id;
+    let group = GroupId(1);
+    let rows = Bytes::from_static(b"rows");
     let request = QueryRequest {
         group: group.0,
         queries: vec![rows.clone()],

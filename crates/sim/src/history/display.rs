@@ -137,7 +137,8 @@ impl fmt::Display for Page {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "from {}:", self.from)?;
         let shown = self.rows.len().min(ROWS_SHOWN);
-        let (first, last) = (shown.div_ceil(2), shown / 2);
+        let first = shown.div_ceil(2);
+        let last = shown / 2;
         let show =
             |f: &mut fmt::Formatter<'_>, rows: &[Row]| rows.iter().try_for_each(|row| write!(f, " {row}"));
         show(f, &self.rows[..first])?;

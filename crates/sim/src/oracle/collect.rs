@@ -125,7 +125,9 @@ fn record_append<'h>(facts: &mut Facts<'h>, append: AppendCall<'h>, found: &mut 
 
 fn sightings(facts: &mut Facts<'_>) {
     for read in &facts.reads {
-        let (call, started, seen) = (read.call, read.call.started, read.call.answered());
+        let call = read.call;
+        let started = read.call.started;
+        let seen = read.call.answered();
         facts.sightings.extend(read.page.rows.iter().map(|row| Sighting {
             call,
             row,

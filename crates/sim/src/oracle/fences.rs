@@ -77,7 +77,8 @@ fn check_appends(facts: &Facts<'_>, attempts: &Attempts<'_>, found: &mut Vec<Vio
     for (append, ack) in facts.acks() {
         let body = facts.bodies.get(&append.input.text);
         let body = body.filter(|_| !facts.may_differ(&append, ack));
-        let (started, answered) = (append.call.started, append.call.answered());
+        let started = append.call.started;
+        let answered = append.call.answered();
         if ack.erased
             && attempts
                 .touching(facts, body, (started, answered))

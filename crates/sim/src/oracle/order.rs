@@ -30,7 +30,8 @@ struct Walk<'a, 'h> {
 }
 
 pub(super) fn check(facts: &Facts<'_>, found: &mut Vec<Violation>) {
-    let (deadlines, releases) = (deadlines(facts), releases(facts));
+    let deadlines = deadlines(facts);
+    let releases = releases(facts);
     let filled = unseen::fill(facts, &deadlines);
     let walk = Walk {
         facts,
@@ -214,7 +215,8 @@ fn deadlines<'h>(facts: &Facts<'h>) -> BTreeMap<Seq, Bound<'h>> {
 fn releases<'h>(facts: &Facts<'h>) -> BTreeMap<Seq, Bound<'h>> {
     let mut releases: BTreeMap<Seq, Bound<'h>> = BTreeMap::new();
     for read in facts.reads.iter().filter(|read| read.page.end) {
-        let (tick, call) = (read.call.started, read.call);
+        let tick = read.call.started;
+        let call = read.call;
         let bound = releases
             .entry(read.page.last() + 1)
             .or_insert(Bound { tick, call });

@@ -177,7 +177,8 @@ mod tests {
 
     #[test]
     fn a_withdrawal_ends_the_purpose_and_hides_its_messages_permanently() {
-        let (withdraw, used) = (|| (Act::Withdraw, Done), Some(Breach::UsedAfterWithdrawal));
+        let withdraw = || (Act::Withdraw, Done);
+        let used = Some(Breach::UsedAfterWithdrawal);
         assert_eq!(breach(&[withdraw(), read(Support, &[1])]), None);
         assert_eq!(breach(&[withdraw(), read(Support, &[1, 2])]), used);
         assert_eq!(breach(&[withdraw(), read(Offers, &[1])]), used);
@@ -203,10 +204,10 @@ mod tests {
 
     #[test]
     fn a_restriction_binds_until_it_may_be_lifted() {
-        let (restrict, served) = (|| (Act::Restrict, Done), || read(Support, &[1, 2]));
-        let (used, refused) = (Some(Breach::UsedWhileRestricted), || {
-            (Act::Read(Support), Refused("RESTRICTED"))
-        });
+        let restrict = || (Act::Restrict, Done);
+        let served = || read(Support, &[1, 2]);
+        let used = Some(Breach::UsedWhileRestricted);
+        let refused = || (Act::Read(Support), Refused("RESTRICTED"));
         assert_eq!(breach(&[restrict(), refused(), read(Claims, &[1, 2])]), None);
         assert_eq!(breach(&[restrict(), served()]), used);
         assert_eq!(
@@ -228,7 +229,8 @@ mod tests {
     fn a_hold_keeps_keys_and_content_until_it_may_be_released() {
         let hold = || (Act::Hold(Scope::Chat), Done);
         let erase = |answer| (Act::Erase(Scope::Person), answer);
-        let (fenced, erased) = (|| (Act::Inspect, KeysOutOfUse(1)), Some(Breach::HeldKeyErased));
+        let fenced = || (Act::Inspect, KeysOutOfUse(1));
+        let erased = Some(Breach::HeldKeyErased);
         assert_eq!(breach(&[hold(), erase(Deferred), read(Claims, &[1])]), None);
         assert_eq!(breach(&[hold(), erase(Done)]), erased);
         assert_eq!(breach(&[hold(), fenced()]), erased);

@@ -22,7 +22,8 @@ impl<'h> Attempts<'h> {
         facts: &'a Facts<'h>,
         during: Span,
     ) -> impl Iterator<Item = &'a Attempt<'h>> {
-        let (all, first_use) = (self.all.iter(), first_use(facts));
+        let all = self.all.iter();
+        let first_use = first_use(facts);
         all.filter(move |attempt| {
             covers_chat(attempt, facts) && self.is_in_effect(attempt, facts, first_use, during)
         })

@@ -101,7 +101,8 @@ fn erasure_number(call: &Call, chat: Chat) -> Option<ErasureNo> {
 
 /// The first and last tick at which an erasure was definitely in effect.
 fn fence(moves: &[TimedMove<'_>], number: ErasureNo) -> (Tick, Tick) {
-    let (mut since, mut until) = (Tick::MAX, Tick::MAX);
+    let mut since = Tick::MAX;
+    let mut until = Tick::MAX;
     for timed in moves {
         if matches!(timed.what, Move::Fence(Some(by)) if by == number) {
             since = since.min(timed.ended);

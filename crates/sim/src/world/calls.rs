@@ -164,12 +164,14 @@ where
 {
     let (request_inlet, request_receiver) = inlet();
     let (response_inlet, response_receiver) = inlet();
-    let (request_receiver, back) = (receiving(request_receiver), net.clone());
+    let request_receiver = receiving(request_receiver);
+    let back = net.clone();
     let opened = Arc::clone(&response_inlet);
     let completed = Ended::default();
     let ended = Arc::clone(&completed);
     let accepted = call(net, (from, to), timeout, move |process| {
-        let (runtime, serving) = (process.runtime.clone(), serve(process, request_receiver));
+        let runtime = process.runtime.clone();
+        let serving = serve(process, request_receiver);
         boxed(async move {
             let answers = serving.await?;
             runtime.spawn(forward(back, (to, from), answers, None, opened, ended));
@@ -252,7 +254,8 @@ mod tests {
 
     #[test]
     fn an_upload_is_pulled_no_faster_than_it_is_delivered() {
-        let (runtime, net) = (settings::runtime(), Net::new(1, Coverage::default()));
+        let runtime = settings::runtime();
+        let net = Net::new(1, Coverage::default());
         let route = (Host(1), Host(2));
         for host in [route.0, route.1] {
             let process = Process {
@@ -264,7 +267,8 @@ mod tests {
             net.set_process(host, Some(process));
         }
         let taken = Arc::new(AtomicUsize::new(0));
-        let (counted, sender) = (Arc::clone(&taken), net.clone());
+        let counted = Arc::clone(&taken);
+        let sender = net.clone();
         let sending = runtime.spawn(async move {
             let pieces = futures::stream::iter(0..20u32).inspect(move |_| {
                 counted.fetch_add(1, Ordering::Relaxed);

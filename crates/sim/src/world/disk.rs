@@ -100,7 +100,8 @@ impl Disk {
 
     /// Copies what is durable, like a snapshot of the machine. The copy stores its snapshots in `directory`.
     pub(super) fn copy(&self, directory: &Path) -> Result<Self, Fault> {
-        let (log, states) = (self.log.copy(), self.states.copy(directory.to_owned()));
+        let log = self.log.copy();
+        let states = self.states.copy(directory.to_owned());
         log.hold();
         Ok(Self {
             log,

@@ -104,7 +104,8 @@ impl PeerTransport for Links {
         body: Bytes,
         timeout: Duration,
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
-        let (links, from) = (self.clone(), self.own);
+        let links = self.clone();
+        let from = self.own;
         boxed(async move {
             let serve = move |core: Node| {
                 boxed(async move {
@@ -125,7 +126,9 @@ impl PeerTransport for Links {
         requests: BoxStream<'static, Bytes>,
         connect_timeout: Duration,
     ) -> BoxFuture<'static, Result<BoxStream<'static, Result<Bytes, TransportError>>, TransportError>> {
-        let (net, route, from) = (self.net.clone(), self.route(to.id), self.own);
+        let net = self.net.clone();
+        let route = self.route(to.id);
+        let from = self.own;
         let serve = move |process: &Process, requests: BoxStream<'static, Bytes>| {
             let core = process.core.clone();
             let answers = core.and_then(|core| core.raft().handle_append_stream(from, group, requests).ok());
@@ -150,7 +153,9 @@ impl PeerTransport for Links {
         chunks: BoxStream<'static, Chunk>,
         timeout: Duration,
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
-        let (net, route, from) = (self.net.clone(), self.route(to.id), self.own);
+        let net = self.net.clone();
+        let route = self.route(to.id);
+        let from = self.own;
         let serve = move |process: &Process, pieces: BoxStream<'static, Option<Chunk>>| {
             let core = process.core.clone();
             boxed(async move {

@@ -60,7 +60,8 @@ pub(super) fn add(world: &mut World) {
         return;
     };
     let id = world.join();
-    let (shape, coverage) = (Arc::clone(&world.shape), world.coverage.clone());
+    let shape = Arc::clone(&world.shape);
+    let coverage = world.coverage.clone();
     shape.store(Shape::Growing as u8, Ordering::Relaxed);
     let _runtime = world.nodes[at].enter();
     tokio::spawn(async move {
@@ -110,7 +111,8 @@ async fn admit(groups: &Groups, peers: &Peers, node: NodeRow) -> Option<()> {
         for approver in approvers.ok()?.ok()?.unwrap_or_default() {
             let _approval = peers.approve_node(approver, &certificate, CHANGE_TIMEOUT).await;
         }
-        let (time, node) = (env::now(), node.clone());
+        let time = env::now();
+        let node = node.clone();
         if propose(groups, &Command::AdmitNode { time, node })
             .await
             .is_some()
@@ -136,7 +138,8 @@ pub(super) fn remove(world: &mut World) {
     };
     let leaving = (at + 1) % world.nodes.len();
     let id = world.nodes[leaving].id;
-    let (shape, coverage) = (Arc::clone(&world.shape), world.coverage.clone());
+    let shape = Arc::clone(&world.shape);
+    let coverage = world.coverage.clone();
     shape.store(Shape::Shrinking as u8, Ordering::Relaxed);
     let removed = Arc::clone(&world.removed);
     // From here on it may have left a group, so nothing may rely on it.

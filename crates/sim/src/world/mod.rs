@@ -192,7 +192,8 @@ impl World {
             .log
             .lose_syncs(self.bug == Some(InjectedBug::SkippedSync));
         if self.bug == Some(InjectedBug::ReusedNodeId) && how == Crash::Power {
-            let (id, initialised) = (node.id, Arc::clone(&node.disk.initialised));
+            let id = node.id;
+            let initialised = Arc::clone(&node.disk.initialised);
             for slot in node.disk.vault.slots() {
                 self.roots.record_loss(id, slot);
             }
@@ -250,7 +251,8 @@ impl World {
         }
         let hosts: Vec<Host> = self.nodes.iter().map(Node::host).collect();
         for node in &self.nodes {
-            let (host, now) = (node.host(), self.now);
+            let host = node.host();
+            let now = self.now;
             for (direction, is_blocked) in self.net.blocked_directions(host, &hosts).into_iter().enumerate() {
                 let Some(core) = node.core().filter(|_| is_blocked) else {
                     self.isolated.remove(&(node.id, direction));

@@ -169,7 +169,8 @@ impl Node {
             let _runtime = runtime.enter();
             RealNode::new(parts).expect("a simulated node can be constructed")
         };
-        let (services, fault) = (Arc::default(), Arc::default());
+        let services = Arc::default();
+        let fault = Arc::default();
         let process = Process {
             replies: Arc::default(),
             runtime: runtime.handle().clone(),
@@ -247,7 +248,8 @@ impl RunningProcess {
                 *lock(&fault) = Some(error.to_string());
             }
         });
-        let (core, fault) = (self.core.clone(), Arc::clone(&self.fault));
+        let core = self.core.clone();
+        let fault = Arc::clone(&self.fault);
         self.runtime.spawn(async move {
             let error = core.faulted().await;
             *lock(&fault) = Some(error.to_string());

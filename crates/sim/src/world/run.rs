@@ -292,7 +292,8 @@ impl World {
     /// joining.
     pub(super) fn members(&self) -> impl Iterator<Item = &super::node::Node> {
         let shape = self.shape.load(Ordering::Relaxed);
-        let (removed, joined) = (self.removed.load(Ordering::Relaxed), shape >= Shape::Grown as u8);
+        let removed = self.removed.load(Ordering::Relaxed);
+        let joined = shape >= Shape::Grown as u8;
         let is_member = move |id: u64| id != removed && (id <= super::BOOTSTRAP_NODES || joined);
         self.nodes.iter().filter(move |node| is_member(node.id.0))
     }
@@ -380,7 +381,8 @@ impl World {
         let quiet = self.ledger.now() + 1;
         self.step();
         self.step();
-        let (caller, nodes) = (self.caller(CLIENTS + 1), self.callable_nodes());
+        let caller = self.caller(CLIENTS + 1);
+        let nodes = self.callable_nodes();
         let reading = self.clients.spawn(read_everything(caller, nodes));
         if !self.run_until_finished(RECOVER_MAX, &reading) {
             violations.push("reads did not complete after all faults were healed".to_owned());
@@ -431,7 +433,8 @@ impl World {
                 return Some(format!("erasures did not complete: {pending:?}"));
             }
             let caller = self.caller(CLIENTS + 1);
-            let (node, numbers) = (self.callable_nodes()[0], pending);
+            let node = self.callable_nodes()[0];
+            let numbers = pending;
             let reading = self.clients.spawn(async move {
                 for number in numbers {
                     let _recorded = caller.get_erasure(node, number).await;
@@ -447,7 +450,8 @@ impl World {
     /// The erasures that clients saw as fenced, but neither at `goal` nor cancelled.
     fn unfinished(&self, goal: Step) -> Vec<crate::history::ErasureNo> {
         let state = self.ledger.state();
-        let (mut steps, mut cancelled) = (BTreeMap::new(), BTreeSet::new());
+        let mut steps = BTreeMap::new();
+        let mut cancelled = BTreeSet::new();
         for call in state.history.calls() {
             if let Some(Reply::Erasure(erasure)) = call.reply() {
                 let step = steps.entry(erasure.id).or_insert(erasure.step);

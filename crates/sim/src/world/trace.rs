@@ -58,7 +58,8 @@ impl Trace {
             for group in core.raft().groups() {
                 // This runs every millisecond, so borrow the leadership instead of cloning it with all its
                 // members.
-                let (watched, applied) = (group.watch_leadership(), group.applied());
+                let watched = group.watch_leadership();
+                let applied = group.applied();
                 let lead = watched.borrow();
                 let state = GroupState {
                     term: lead.term,

@@ -205,7 +205,8 @@ fn metadata_is_kept_per_group<H: LogHarness>(harness: &mut H) {
     }
     wait(|done| log.save_vote(B, Bytes::from_static(b"other"), done));
     check_across_reopen(harness, log, |log| {
-        let (a, b) = (log.group(A), log.group(B));
+        let a = log.group(A);
+        let b = log.group(B);
         assert_eq!(a.vote.as_deref(), Some(&b"second"[..]));
         assert_eq!(a.committed.as_deref(), Some(&b"committed before second"[..]));
         assert_eq!((b.vote.as_deref(), b.committed), (Some(&b"other"[..]), None));

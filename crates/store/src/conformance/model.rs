@@ -169,7 +169,8 @@ fn run<L: LogEngine>(log: &L, models: &mut BTreeMap<GroupId, Model>, step: &LogS
         }
         LogStep::Read(_, back, count, bytes_max) => {
             let from = next.saturating_sub(u64::from(*back));
-            let (to, bytes_max) = (from + u64::from(*count), usize::from(*bytes_max));
+            let to = from + u64::from(*count);
+            let bytes_max = usize::from(*bytes_max);
             let read = log.read(group, from, to, bytes_max).expect("read succeeds");
             assert_eq!(read, model.read(from, to, bytes_max), "{step:?}");
         }

@@ -290,10 +290,8 @@ fn a_checkpoint_matches_its_reported_position<H: StateHarness>(harness: &mut H) 
         for copy in 1..=COPIES {
             let dir = factory.snapshot_dir(B);
             let built = snapshot::build_with(&dir, &copy.to_string(), |into| engine.checkpoint(into));
-            let (built, other) = (
-                built.expect("build succeeds"),
-                factory.open(B).expect("open succeeds"),
-            );
+            let built = built.expect("build succeeds");
+            let other = factory.open(B).expect("open succeeds");
             let position = String::from_utf8(built.meta().to_vec()).expect("the suite writes text");
             let other = factory
                 .replace(B, other, &built.state_dir())
@@ -310,10 +308,8 @@ fn a_checkpoint_matches_its_reported_position<H: StateHarness>(harness: &mut H) 
 
 fn a_replaced_state_matches_the_snapshot<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
-    let (source, target) = (
-        factory.open(A).expect("open succeeds"),
-        factory.open(B).expect("open succeeds"),
-    );
+    let source = factory.open(A).expect("open succeeds");
+    let target = factory.open(B).expect("open succeeds");
     source
         .commit(put(&[("a", "1"), ("b", "2")]), b"5")
         .expect("commit succeeds");
@@ -336,10 +332,8 @@ fn a_replaced_state_matches_the_snapshot<H: StateHarness>(harness: &mut H) {
 
 fn groups_are_isolated<H: StateHarness>(harness: &mut H) {
     let factory = harness.create();
-    let (first, second) = (
-        factory.open(A).expect("open succeeds"),
-        factory.open(B).expect("open succeeds"),
-    );
+    let first = factory.open(A).expect("open succeeds");
+    let second = factory.open(B).expect("open succeeds");
     first
         .commit(put(&[("a", "first")]), b"1")
         .expect("commit succeeds");

@@ -301,7 +301,8 @@ fn reads_fail_on_command() {
 #[test]
 fn a_failed_commit_makes_later_writes_fail() {
     let factory = MemStates::new(tempfile::tempdir().unwrap().path().to_owned());
-    let (engine, other) = (factory.open(A).unwrap(), factory.open(GroupId(2)).unwrap());
+    let engine = factory.open(A).unwrap();
+    let other = factory.open(GroupId(2)).unwrap();
     factory.fail_commits(true);
     assert!(engine.commit(Changes::new(), b"1").is_err());
     factory.fail_commits(false);

@@ -104,7 +104,8 @@ impl MemStates {
         }
         let copy = Self::new(snapshot_root);
         for (group, store) in &lock(&self.disk).stores {
-            let (durable, rows) = (Arc::clone(&store.durable), Arc::clone(&store.durable));
+            let durable = Arc::clone(&store.durable);
+            let rows = Arc::clone(&store.durable);
             lock(&copy.disk).stores.insert(
                 *group,
                 Store {

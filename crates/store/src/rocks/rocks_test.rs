@@ -169,7 +169,8 @@ fn damage_in_a_shared_file_also_fails_the_next_snapshot() {
 fn removing_a_group_touches_no_other_groups_files() {
     let storage = TestStorage::new();
     let states = storage.states();
-    let (first, second) = (states.open(A).unwrap(), states.open(B).unwrap());
+    let first = states.open(A).unwrap();
+    let second = states.open(B).unwrap();
     for engine in [&first, &second] {
         put(engine, "key", "value", b"1");
         engine.flush().unwrap();
@@ -213,7 +214,8 @@ fn a_removal_interrupted_by_a_crash_is_finished() {
 fn group_and_snapshot() -> (TestStorage, PathBuf) {
     let storage = TestStorage::new();
     let states = storage.states();
-    let (target, source) = (states.open(A).unwrap(), states.open(B).unwrap());
+    let target = states.open(A).unwrap();
+    let source = states.open(B).unwrap();
     put(&target, "key", "old", b"old");
     put(&source, "key", "new", b"new");
     let built = snapshot::build(&source, &states.snapshot_dir(A), "1", b"").unwrap();

@@ -190,7 +190,8 @@ impl<'a> BatchEncoder<'a> {
         self.out.extend_from_slice(&group.0.to_le_bytes());
         self.out.extend_from_slice(&index.to_le_bytes());
         self.out.extend_from_slice(data);
-        let (length, checked) = (&self.out[at..at + 4], &self.out[at + CHECKED_FROM..]);
+        let length = &self.out[at..at + 4];
+        let checked = &self.out[at + CHECKED_FROM..];
         let crc = salted(self.segment, offset, &[length, checked]);
         self.out[at + 4..at + CHECKED_FROM].copy_from_slice(&crc.to_le_bytes());
         Location {

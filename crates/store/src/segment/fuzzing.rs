@@ -69,7 +69,8 @@ fn frames(d: &mut Decoder<'_>, batch: &mut BatchEncoder<'_>) -> Result<(), Decod
         Kind::Clear,
     ];
     while let Some(kind) = KINDS.get(usize::from(d.u8()?)) {
-        let (group, index) = (d.u8()?, d.varint()?);
+        let group = d.u8()?;
+        let index = d.varint()?;
         // Encode the first index of a `Held` frame as a varint, because eight random bytes are rarely close
         // to the last index.
         let first = match kind {

@@ -122,7 +122,8 @@ impl Snapshot {
 
     /// The size of the tables that nothing but this snapshot keeps on the disk, because compactions have replaced them.
     pub fn obsolete_bytes(&self) -> u64 {
-        let (dir, files) = (self.state_dir(), self.manifest.files.iter());
+        let dir = self.state_dir();
+        let files = self.manifest.files.iter();
         let tables = files.filter(|file| file.name.ends_with(IMMUTABLE_SUFFIX));
         let is_last_link = |name| fs::metadata(dir.join(name)).is_ok_and(|file| file.nlink() == 1);
         tables
@@ -142,7 +143,8 @@ impl Snapshot {
         disk::remove_dir(into)?;
         fs::create_dir(into).map_err(disk::fault("create directory", into))?;
         for file in &self.manifest.files {
-            let (from, to) = (self.state_dir().join(&file.name), into.join(&file.name));
+            let from = self.state_dir().join(&file.name);
+            let to = into.join(&file.name);
             if file.name.ends_with(IMMUTABLE_SUFFIX) {
                 fs::hard_link(&from, &to).map_err(disk::fault("link", &to))?;
             } else {

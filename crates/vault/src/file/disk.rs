@@ -197,7 +197,8 @@ fn open_direct(path: &Path) -> io::Result<(File, bool)> {
 
 /// Removes the temporary name, which a crash during creation may have left linked to the vault.
 fn finish_creation(path: &Path, file: &File) -> Result<(), VaultError> {
-    let (inspecting, removing) = ("inspecting the vault's file", "removing an unfinished vault");
+    let inspecting = "inspecting the vault's file";
+    let removing = "removing an unfinished vault";
     let vault = file.metadata().map_err(VaultError::io(inspecting))?;
     let unfinished = path.with_extension("unfinished");
     match std::fs::metadata(&unfinished) {

@@ -177,7 +177,8 @@ fn inspect(library: &Pkcs11, slot: TokenSlot) -> Result<TokenFacts, VaultError> 
     let what = "querying the token's information";
     let info = library.get_token_info(slot).map_err(failed(what))?;
     let slot = library.get_slot_info(slot).map_err(failed(what))?;
-    let (maker, model) = (info.manufacturer_id(), info.model());
+    let maker = info.manufacturer_id();
+    let model = info.model();
     Ok(TokenFacts {
         description: format!("{maker}, {model}, serial number {}", info.serial_number()),
         is_hardware: is_hardware(maker, model, mechanism.hardware() || slot.hardware_slot()),

@@ -125,14 +125,16 @@ impl TokenKeys {
 
 impl KeyBackend for TokenKeys {
     fn wrap(&self, name: &KeyName, secret: &SecretBytes) -> Result<Vec<u8>, VaultError> {
-        let (name, secret) = (*name, SecretBytes::from(secret.expose()));
+        let name = *name;
+        let secret = SecretBytes::from(secret.expose());
         self.call("wrapping with the token", move |session| {
             token::wrap(session, &name, &secret)
         })
     }
 
     fn unwrap(&self, name: &KeyName, wrapped: &[u8]) -> Result<Option<SecretBytes>, VaultError> {
-        let (name, wrapped) = (*name, wrapped.to_vec());
+        let name = *name;
+        let wrapped = wrapped.to_vec();
         self.call("unwrapping with the token", move |session| {
             token::unwrap(session, &name, &wrapped)
         })

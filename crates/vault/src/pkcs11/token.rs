@@ -49,7 +49,8 @@ pub(super) fn unwrap(
     let Some((nonce, wrapped)) = wrapped.split_first_chunk::<NONCE_BYTES>() else {
         return Ok(None);
     };
-    let (mut nonce, context) = (*nonce, name.context(WRAP_DOMAIN));
+    let mut nonce = *nonce;
+    let context = name.context(WRAP_DOMAIN);
     let what = "unwrapping with the token";
     let params = GcmParams::new(&mut nonce, &context, TAG_BITS.into()).map_err(failed(what))?;
     match session.decrypt(&Mechanism::AesGcm(params), key, wrapped) {

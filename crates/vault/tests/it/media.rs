@@ -50,7 +50,8 @@ fn text(path: &Path) -> &str {
 
 /// Creates and mounts a file system of `kind`. Returns its image and mount point.
 fn mounted(dir: &Path, kind: &str, make: &[&str], options: &str, bytes: u64) -> (PathBuf, PathBuf) {
-    let (image, at) = (dir.join(format!("{kind}.image")), dir.join(kind));
+    let image = dir.join(format!("{kind}.image"));
+    let at = dir.join(kind);
     File::create(&image)
         .expect("creates")
         .set_len(bytes)
@@ -146,7 +147,8 @@ fn e20_a_file_that_shares_its_blocks_is_refused_until_it_does_not() {
             let (image, at) = mounted(dir, "xfs", &["-q", "-m", "reflink=1"], "loop", 320 * MIB);
             let vault = create(&at).expect("xfs overwrites in place");
             vault.put(slot(1), &secret()).expect("kept");
-            let (file, copy) = (at.join("vault"), at.join("copy"));
+            let file = at.join("vault");
+            let copy = at.join("copy");
             run("cp", &["--reflink=always", text(&file), text(&copy)]);
             assert_refused(vault.destroy(slot(1)), "shared");
             assert_refused(vault.put(slot(2), &secret()), "shared");

@@ -11,10 +11,8 @@ pub(crate) fn run_again(test: &str, mut command: Command) {
         .args(["--exact", test, "--nocapture"])
         .output()
         .expect("runs");
-    let (stdout, stderr) = (
-        String::from_utf8_lossy(&output.stdout),
-        String::from_utf8_lossy(&output.stderr),
-    );
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{stdout}\n{stderr}");
     assert!(stdout.contains("1 passed"), "no test is named {test}: {stdout}");
 }

@@ -24,11 +24,13 @@ struct Standby {
 
 impl Standby {
     fn start() -> Self {
-        let (server, old) = (Arc::new(OpenBao::start()), OldState::default());
+        let server = Arc::new(OpenBao::start());
+        let old = OldState::default();
         let listener = TcpListener::bind("127.0.0.1:0").expect("listens");
         let address = format!("http://{}", listener.local_addr().expect("an address"));
         // The thread never ends, so it must not keep the server alive.
-        let (active, state) = (Arc::downgrade(&server), Arc::clone(&old));
+        let active = Arc::downgrade(&server);
+        let state = Arc::clone(&old);
         std::thread::spawn(move || {
             for stream in listener.incoming() {
                 let Some(active) = active.upgrade() else { return };
@@ -64,7 +66,8 @@ fn respond(mut stream: TcpStream, active: Arc<OpenBao>, old: &OldState) {
     let mut body = vec![0_u8; length.map_or(0, |length| length.parse().expect("a number"))];
     reader.read_exact(&mut body).expect("reads");
     let words: Vec<&str> = head.split(' ').collect();
-    let (method, path) = (words[0], words[1].trim_start_matches("/v1/"));
+    let method = words[0];
+    let path = words[1].trim_start_matches("/v1/");
     let (status, body) = old_answer(method, path, old).unwrap_or_else(|| {
         active.try_request(
             method,

@@ -236,7 +236,8 @@ mod tests {
                 }),
                 ..Default::default()
             };
-            let (text, json) = (report.text(), report.json());
+            let text = report.text();
+            let json = report.json();
             assert_eq!(text.contains("unknown, none recorded"), !covers_period);
             assert_eq!(json["changes"]["covers_period"], covers_period);
             assert_eq!(json["changes"]["redacted"], 2);
@@ -267,7 +268,8 @@ mod tests {
             summary: text(),
             ..Default::default()
         };
-        let (page, json) = (report.html(), report.json());
+        let page = report.html();
+        let json = report.json();
         assert_inert_markup(&page);
         assert_inert_text(&report.text());
         assert!(

@@ -48,7 +48,8 @@ pub fn set_json(set: &BackupSet) -> Value {
 }
 
 fn set_text(set: &BackupSet) -> String {
-    let (kind, name) = (kind(set), printable(&set.name));
+    let kind = kind(set);
+    let name = printable(&set.name);
     if !set.complete {
         let state = if set.damaged { "DAMAGED" } else { "UNFINISHED" };
         return format!("{kind} {name}  {state}: it will never be restored");
@@ -124,7 +125,8 @@ pub fn survival_text(survival: &Survival) -> Vec<String> {
         ),
         None => "NO KEY TREES ARE IN THE BACKUP DESTINATION: there is nothing to restore from".to_owned(),
     };
-    let (present, needed) = (root.present.len(), root.threshold);
+    let present = root.present.len();
+    let needed = root.threshold;
     let vaults = match root.losses_left {
         None => format!(
             "ONLY {present} VAULTS RESPOND, BUT {needed} ARE NEEDED: if the others are lost, all data is \

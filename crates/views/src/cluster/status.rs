@@ -163,7 +163,8 @@ pub fn root_text(root: &Root, nodes: &[Node]) -> String {
         [] => String::new(),
         nodes => format!(" (unknown until these nodes have started: {})", list(nodes)),
     };
-    let (present, holders) = (root.present.len(), root.holders.len());
+    let present = root.present.len();
+    let holders = root.holders.len();
     format!(
         "root of epoch {}: {present} of {holders} shares available{unknown}, {} needed; {safe}{sealed}",
         root.epoch, root.threshold

@@ -78,7 +78,8 @@ impl<S: Store> Page<S> {
         header: &ExportHeader,
         counts: &ExportSummary,
     ) -> io::Result<()> {
-        let (l, sections) = (self.language, self.take_sections(header, counts));
+        let l = self.language;
+        let sections = self.take_sections(header, counts);
         let contents = html! {
             nav aria-label=(l.text("contents")) {
                 ol {

@@ -94,7 +94,9 @@ impl Language {
             .unwrap_or_default();
         let parts = exact.split_once('T').and_then(|(day, clock)| {
             let mut parts = day.rsplitn(3, '-');
-            let (day, month, year) = (parts.next()?, parts.next()?, parts.next()?);
+            let day = parts.next()?;
+            let month = parts.next()?;
+            let year = parts.next()?;
             let month = self
                 .text("months")
                 .split(' ')

@@ -84,7 +84,8 @@ pub fn deliver<R: Report>(
     if files::is_stdout(&path) {
         return Ok(());
     }
-    let (name, format) = (path.display().to_string(), format.name());
+    let name = path.display().to_string();
+    let format = format.name();
     output::result(output, &json!({"file": name, "format": format}), || {
         format!("wrote {} ({})", printable(&name), format.to_uppercase())
     })

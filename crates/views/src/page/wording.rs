@@ -50,9 +50,12 @@ pub fn date(time: Timestamp) -> String {
     let exact = time.to_string();
     let readable = exact.split_once('T').and_then(|(day, clock)| {
         let mut parts = day.rsplitn(3, '-');
-        let (day, month, year) = (parts.next()?, parts.next()?, parts.next()?);
+        let day = parts.next()?;
+        let month = parts.next()?;
+        let year = parts.next()?;
         let month = MONTHS.get(month.parse::<usize>().ok()?.checked_sub(1)?)?;
-        let (day, clock) = (day.trim_start_matches('0'), clock.get(..5)?);
+        let day = day.trim_start_matches('0');
+        let clock = clock.get(..5)?;
         Some(format!("{day} {month} {year}, {clock} UTC"))
     });
     readable.unwrap_or(exact)

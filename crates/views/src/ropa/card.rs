@@ -25,7 +25,8 @@ pub(super) enum Shape {
 impl Shape {
     /// Draws the outline with its top left corner at the origin.
     pub(super) fn outline(self, width: u32, height: u32) -> Markup {
-        let (right, bottom) = (width.saturating_sub(8), height.saturating_sub(8));
+        let right = width.saturating_sub(8);
+        let bottom = height.saturating_sub(8);
         let cut = format!("M8 0H{right}L{width} 8V{bottom}L{right} {height}H8L0 {bottom}V8Z");
         match self {
             Self::Bare => Markup::default(),
@@ -78,7 +79,8 @@ impl Card {
     }
 
     fn paragraph(mut self, text: &str, is_bold: bool) -> Self {
-        let (text, space) = (inert(text), self.width.saturating_sub(2 * PADDING));
+        let text = inert(text);
+        let space = self.width.saturating_sub(2 * PADDING);
         // Bold letters are up to a tenth wider.
         let space = if is_bold { space * 10 / 11 } else { space };
         let lines = wrap(&text, space).into_iter();
@@ -127,7 +129,9 @@ fn advance(c: char) -> u32 {
 /// Breaks text into lines of at most `space` pixels, within a word only if the word is longer than a line.
 fn wrap(text: &str, space: u32) -> Vec<String> {
     let space = space * 100 / FONT_SIZE;
-    let (mut lines, mut line, mut used) = (Vec::new(), String::new(), 0);
+    let mut lines = Vec::new();
+    let mut line = String::new();
+    let mut used = 0;
     for word in text.split_whitespace() {
         if used > 0 {
             if used + advance(' ') + word.chars().map(advance).sum::<u32>() > space {

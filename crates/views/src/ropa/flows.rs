@@ -60,8 +60,10 @@ impl Graph {
     }
 
     fn add_purpose(&mut self, purpose: &Purpose) {
-        let (name, people) = (&purpose.name, subjects(purpose));
-        let (id, own) = (format!("purpose:{name}"), std::slice::from_ref(name));
+        let name = &purpose.name;
+        let people = subjects(purpose);
+        let id = format!("purpose:{name}");
+        let own = std::slice::from_ref(name);
         self.nodes.push(json!({
             "id": id, "kind": "purpose", "label": name, "basis": basis(purpose),
             "categories": purpose.categories,
@@ -70,7 +72,8 @@ impl Graph {
             self.add_edge(&format!("subjects:{category}"), &id, own);
         }
         self.add_edge(&id, CLUSTER, own);
-        let (people, data) = (listed(&people), listed(&purpose.categories));
+        let people = listed(&people);
+        let data = listed(&purpose.categories);
         self.add_line(&format!(
             "data subjects ({people}) -> purpose {name} -> cluster: {data}"
         ));
@@ -90,14 +93,16 @@ impl Graph {
     fn add_recipients(&mut self, record: &RecordOfProcessing) {
         for disclosure in &record.disclosures {
             let recipient = disclosure.recipient.clone().unwrap_or_default();
-            let (name, transfer) = (&recipient.name, Transfer::to_recipient(disclosure));
+            let name = &recipient.name;
+            let transfer = Transfer::to_recipient(disclosure);
             let id = format!("recipient:{name}");
             self.nodes
                 .push(party(&id, "recipient", name, &recipient.country, &transfer));
             // A recipient that no purpose names receives nothing.
             if !disclosure.purposes.is_empty() {
                 self.add_edge(CLUSTER, &id, &disclosure.purposes);
-                let (place, purposes) = (place(&recipient.country, &transfer), listed(&disclosure.purposes));
+                let place = place(&recipient.country, &transfer);
+                let purposes = listed(&disclosure.purposes);
                 self.add_line(&format!(
                     "cluster -> recipient {name}, {place}; purposes: {purposes}"
                 ));
@@ -107,12 +112,14 @@ impl Graph {
 
     fn add_readers(&mut self, record: &RecordOfProcessing) {
         for group in &record.readers {
-            let (name, transfer) = (terms::readers(&group.role), Transfer::to_readers(group));
+            let name = terms::readers(&group.role);
+            let transfer = Transfer::to_readers(group);
             let id = format!("readers:{}:{}", group.role, group.country);
             self.nodes
                 .push(party(&id, "readers", &name, &group.country, &transfer));
             self.add_edge(CLUSTER, &id, &[]);
-            let (count, place) = (group.readers, place(&group.country, &transfer));
+            let count = group.readers;
+            let place = place(&group.country, &transfer);
             self.add_line(&format!("cluster -> readers: {name} ({count}), {place}"));
         }
     }

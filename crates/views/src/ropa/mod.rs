@@ -80,7 +80,8 @@ mod tests {
     #[test]
     fn hostile_names_stay_text_in_every_form() {
         let record = record(HOSTILE, 3);
-        let (whole, map) = (Record(&record), FlowMap(&record));
+        let whole = Record(&record);
+        let map = FlowMap(&record);
         for markup in [whole.html(), map.html(), map.svg().unwrap()] {
             assert_inert_markup(&markup);
         }

@@ -113,7 +113,8 @@ fn stacked(heights: impl Iterator<Item = u32>) -> u32 {
 
 /// Splits items into stacks of at most `limit` pixels. A taller item gets a stack of its own.
 fn split<T>(items: impl IntoIterator<Item = T>, height: impl Fn(&T) -> u32, limit: u32) -> Vec<Vec<T>> {
-    let (mut stacks, mut used) = (Vec::<Vec<T>>::new(), 0_u32);
+    let mut stacks = Vec::<Vec<T>>::new();
+    let mut used = 0_u32;
     for item in items {
         let own = height(&item);
         used = used.saturating_add(GAP + own);
@@ -130,7 +131,8 @@ fn split<T>(items: impl IntoIterator<Item = T>, height: impl Fn(&T) -> u32, limi
 fn lay_out(record: &RecordOfProcessing, limit: u32) -> Vec<Sheet> {
     let mut by_subjects: Vec<(Vec<String>, Vec<Card>)> = Vec::new();
     for purpose in &record.purposes {
-        let (people, card) = (subjects(purpose), purpose_card(purpose));
+        let people = subjects(purpose);
+        let card = purpose_card(purpose);
         match by_subjects.iter_mut().find(|(known, _)| *known == people) {
             Some((_, cards)) => cards.push(card),
             None => by_subjects.push((people, vec![card])),
@@ -217,7 +219,8 @@ fn recipient(disclosure: &Disclosure) -> Party {
 }
 
 fn readers(group: &ReaderGroup) -> Party {
-    let (name, transfer) = (terms::readers(&group.role), Transfer::to_readers(group));
+    let name = terms::readers(&group.role);
+    let transfer = Transfer::to_readers(group);
     let card = party_card(Shape::Readers, &name, &group.country, &transfer);
     Party {
         card: card.plain(&counted(group.readers, "reader", "readers")),
@@ -324,7 +327,8 @@ fn legend(top: u32) -> Vec<Markup> {
         label("Flow of personal data", 8, top),
     ];
     for (index, (shape, text)) in (0_u32..).zip(LEGEND) {
-        let (left, row) = (8 + index / 2 * 420, top + (1 + index % 2) * LEGEND_ROW_HEIGHT);
+        let left = 8 + index / 2 * 420;
+        let row = top + (1 + index % 2) * LEGEND_ROW_HEIGHT;
         let position = format!("translate({left} {})", row + 5);
         parts.push(html! { g transform=(position) { (shape.outline(42, 26)) } });
         parts.push(label(text, left, row));

@@ -76,7 +76,8 @@ fn purpose(outline: &mut Outline, record: &RecordOfProcessing, purpose: &Purpose
     let disclosures = record.disclosures.iter();
     let disclosures = disclosures.filter(|one| one.purposes.contains(&purpose.name));
     let transfers = disclosures.filter_map(|one| {
-        let (recipient, safeguard) = (one.recipient.as_ref()?, Transfer::to_recipient(one).safeguard()?);
+        let recipient = one.recipient.as_ref()?;
+        let safeguard = Transfer::to_recipient(one).safeguard()?;
         let country = country::name(&recipient.country);
         Some(format!("{}, {country}: {safeguard}", recipient.name))
     });
@@ -129,7 +130,8 @@ fn days(count: u32) -> String {
 fn citation(document: &Document) -> String {
     let since = document.issue_time.map(|time| format!("\nfrom {}", date(time)));
     let until = document.expire_time.map(|time| format!("\nuntil {}", date(time)));
-    let (since, until) = (since.unwrap_or_default(), until.unwrap_or_default());
+    let since = since.unwrap_or_default();
+    let until = until.unwrap_or_default();
     format!("{}{since}{until}", document.title)
 }
 
@@ -163,7 +165,8 @@ fn recipients(outline: &mut Outline, record: &RecordOfProcessing) {
 fn transfers(outline: &mut Outline, record: &RecordOfProcessing) {
     outline.heading("Transfers to third countries: Art. 30(1)(e)");
     let recipients = record.disclosures.iter().filter_map(|one| {
-        let (recipient, safeguard) = (one.recipient.as_ref()?, Transfer::to_recipient(one).safeguard()?);
+        let recipient = one.recipient.as_ref()?;
+        let safeguard = Transfer::to_recipient(one).safeguard()?;
         let document = one.instrument.as_ref().map(citation).unwrap_or_default();
         Some([
             format!("Recipient: {}", recipient.name),

@@ -78,7 +78,8 @@ impl StateDir {
     /// Replaces a file. On success the new contents are durable. On failure the file may have either the old
     /// or the new contents.
     pub(super) fn replace(&self, name: &str, bytes: &[u8]) -> Result<(), WitnessStoreError> {
-        let (path, next) = (self.file(name), self.file(&format!("{name}.next")));
+        let path = self.file(name);
+        let next = self.file(&format!("{name}.next"));
         let replaced = OpenOptions::new()
             .write(true)
             .create(true)

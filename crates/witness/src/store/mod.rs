@@ -172,10 +172,8 @@ impl WitnessStore {
             | Refusal::Inconsistent(_)
             | Refusal::Sign(_) => true,
         };
-        let (seen, new) = (
-            self.heads.get(submitted.checkpoint().origin())?,
-            submitted.checkpoint(),
-        );
+        let seen = self.heads.get(submitted.checkpoint().origin())?;
+        let new = submitted.checkpoint();
         let contradicts = seen.checkpoint().size() == new.size() && seen.checkpoint().root() != new.root();
         if !is_signed || !contradicts || !self.forked.insert(new.origin().to_owned()) {
             return None;

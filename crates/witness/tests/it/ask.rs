@@ -182,7 +182,8 @@ fn no_request_is_sent_without_a_proof() {
 #[test]
 fn client_requires_a_cosignature_key_and_ca_certificates() {
     let log = LogKey::from_seed(KeyName::new("log").unwrap(), &[1; 32]).unwrap();
-    let (http, https) = ("http://w.example", "https://w.example");
+    let http = "http://w.example";
+    let https = "https://w.example";
     let url = |url| WitnessUrl::new(url).unwrap();
     let error = WitnessClient::new(&url(http), log.verifier().clone(), None).err();
     assert!(matches!(error, Some(ClientError::NotACosigner)), "{error:?}");

@@ -97,7 +97,8 @@ fn missing_key_or_heads_file_prevents_start() {
     cosign(&mut store, "a", 0, 3);
     drop(store);
     for file in ["heads", "key"] {
-        let (path, aside) = (dir.path().join(file), dir.path().join("aside"));
+        let path = dir.path().join(file);
+        let aside = dir.path().join("aside");
         fs::rename(&path, &aside).unwrap();
         let refused = open(dir.path()).err();
         assert!(

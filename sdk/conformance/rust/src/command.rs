@@ -45,7 +45,9 @@ impl Command {
     /// Returns the settings of a `connect` command.
     pub(crate) fn context(&self) -> Context {
         let pem = |path: &PathBuf| Pem::Path(path.clone());
-        let (endpoints, ca, tenant) = (self.endpoints.clone(), pem(&self.ca), self.tenant.clone());
+        let endpoints = self.endpoints.clone();
+        let ca = pem(&self.ca);
+        let tenant = self.tenant.clone();
         let mut context = match &self.token {
             Some(token) => Context::with_token(endpoints, ca, Token::Text(token.clone()), tenant),
             None => Context::new(endpoints, ca, pem(&self.cert), pem(&self.key), tenant),

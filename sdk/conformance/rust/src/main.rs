@@ -28,7 +28,8 @@ async fn serve() -> Result<(), Failure> {
     let clients = Clients::default();
     let mut lines = BufReader::new(tokio::fs::File::open("/dev/stdin").await?).lines();
     while let Some(line) = lines.next_line().await? {
-        let (command, clients): (Command, _) = (serde_json::from_str(&line)?, Rc::clone(&clients));
+        let command: Command = serde_json::from_str(&line)?;
+        let clients = Rc::clone(&clients);
         spawn_local(async move {
             if let Err(failure) = respond(command, &clients).await {
                 eprintln!("{failure}");

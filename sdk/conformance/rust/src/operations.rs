@@ -200,10 +200,8 @@ async fn erase(client: &Client, command: &Command) -> Reply {
 }
 
 async fn receipt(client: &Client, command: &Command) -> Reply {
-    let (erasures, id) = (
-        client.erasures().with_ticket(&command.ticket),
-        &command.erasure_id,
-    );
+    let erasures = client.erasures().with_ticket(&command.ticket);
+    let id = &command.erasure_id;
     // After a timeout, the cluster refuses the receipt.
     Box::pin(erasures.wait_for(id, ErasureState::Destroyed, DESTRUCTION_TIMEOUT)).await?;
     let document = erasures.receipt(id).await?;

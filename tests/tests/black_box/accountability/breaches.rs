@@ -122,7 +122,8 @@ async fn changes_count_for_the_credential_that_made_them(tenant: &Tenant<'_>) {
         tenant.chat(name).await;
     }
     tenant.run("subject set ida email=ida@nord.example").await;
-    let (since, token) = (in_seconds(0), tenant.token("platform", "eve").await);
+    let since = in_seconds(0);
+    let token = tenant.token("platform", "eve").await;
     for line in [
         "subject rectify --ref anna --seq 1 --text forged",
         "subject rectify --ref anna --seq 1 --text again",
@@ -183,10 +184,8 @@ async fn a_breach_offers_its_revocation(tenant: &Tenant<'_>) {
         command("--credential dpo").await,
         "eunoe cluster revoke --certificate FILE"
     );
-    let (second, third) = (
-        command("--compromised-node 2").await,
-        command("--compromised-node 3").await,
-    );
+    let second = command("--compromised-node 2").await;
+    let third = command("--compromised-node 3").await;
     let key = second.strip_prefix("eunoe cluster revoke --key-sha256 ");
     assert_eq!(key.map(str::len), Some(64));
     assert_ne!(second, third);

@@ -38,7 +38,8 @@ async fn report(tenant: &Tenant<'_>, since: prost_types::Timestamp) -> (String, 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_crash_is_a_gap_in_listings_exports_and_reports_and_a_clean_stop_is_none() {
-    let (mut cluster, start) = (Cluster::start().await, SystemTime::now().into());
+    let mut cluster = Cluster::start().await;
+    let start = SystemTime::now().into();
     cluster.until_newest_version(1).await;
     let tenant = shop(&cluster, TENANT).await;
     tenant.run("subject set anna email=anna@nord.example").await;

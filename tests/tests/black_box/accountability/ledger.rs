@@ -113,11 +113,9 @@ async fn readers_are_named_until_they_are_erased(tenant: &Tenant<'_>) {
         .run("conversation create --ref t --visitor anna --agent ute")
         .await;
     tenant.append("t", "support", "help").await;
-    let (agent, own, admin) = (
-        tenant.token("agent", "ute").await,
-        tenant.token("subject", "anna").await,
-        tenant.token("platform", "admin-7").await,
-    );
+    let agent = tenant.token("agent", "ute").await;
+    let own = tenant.token("subject", "anna").await;
+    let admin = tenant.token("platform", "admin-7").await;
     for token in [&agent, &own, &admin] {
         tenant.run(&format!("read --ref t {token}")).await;
     }
@@ -145,7 +143,8 @@ async fn readers_are_named_until_they_are_erased(tenant: &Tenant<'_>) {
     erase(tenant, "admin-7").await;
     assert_eq!(column(&named("").await, "reader"), ["ute", "anna", ""]);
 
-    let (client, mut paged) = (tenant.cluster.client(tenant.name).await, 0);
+    let client = tenant.cluster.client(tenant.name).await;
+    let mut paged = 0;
     let mut request = ListAccessesRequest {
         subject: "anna".into(),
         page_size: 1,

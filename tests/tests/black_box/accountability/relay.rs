@@ -48,10 +48,8 @@ async fn receive(State(receiver): State<Shared>, headers: HeaderMap, body: Strin
     let mut mac = Hmac::<Sha256>::new_from_slice(SECRET.as_bytes()).unwrap();
     mac.update(format!("{}.{}.{body}", header("webhook-id"), header("webhook-timestamp")).as_bytes());
     let expected = format!("v1,{}", STANDARD.encode(mac.finalize().into_bytes()));
-    let (item, mut receiver) = (
-        serde_json::from_str::<Value>(&body).unwrap(),
-        receiver.lock().unwrap(),
-    );
+    let item = serde_json::from_str::<Value>(&body).unwrap();
+    let mut receiver = receiver.lock().unwrap();
     if receiver.is_gone {
         receiver.calls += 1;
         return StatusCode::GONE;
@@ -104,7 +102,8 @@ async fn serve() -> (Shared, String, String) {
     let config = config
         .with_single_cert(vec![certified.cert.der().clone()], key)
         .unwrap();
-    let (receiver, tcp) = (Shared::default(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let receiver = Shared::default();
+    let tcp = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("https://{}/hook", tcp.local_addr().unwrap());
     let routes = Router::new()
         .route("/hook", post(receive))
@@ -263,7 +262,8 @@ async fn new_messages_are_posted_without_content_across_restarts() {
             .spawn()
             .unwrap()
     };
-    let (mut relay, position) = (start(), cluster.dir().join("position"));
+    let mut relay = start();
+    let position = cluster.dir().join("position");
     until_true("the relay has saved its start", async || position.exists()).await;
     for seq in 2..=4 {
         relay.kill().await.unwrap();

@@ -94,7 +94,8 @@ async fn upload_while_killing_nodes(
         // Each node is killed once, so the leader of the conversation's group dies during an upload.
         let (half_way, reached) = tokio::sync::oneshot::channel();
         let uploading = tokio::spawn({
-            let (client, content) = (client.clone(), content.to_vec());
+            let client = client.clone();
+            let content = content.to_vec();
             let header = header(id, &format!("upload {number}"), &[]);
             let mut half_way = Some(half_way);
             async move {

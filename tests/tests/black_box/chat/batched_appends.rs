@@ -82,7 +82,8 @@ async fn every_append_is_stored_once_while_each_node_is_killed_in_turn() {
     for node in cluster.nodes() {
         let started = Notify::new();
         let write = async |writer: usize| {
-            let (number, mut acks) = (writer % ids.len(), Vec::new());
+            let number = writer % ids.len();
+            let mut acks = Vec::new();
             for turn in 0..20 {
                 let text = format!("{node} {writer} {turn}");
                 let ack = client.append(message(&ids[number], &text)).await.unwrap();

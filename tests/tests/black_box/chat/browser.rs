@@ -97,9 +97,11 @@ impl Page<'_> {
         let response = self.send(request.unwrap()).await;
         let headers = response.headers().clone();
         let mut body = response.into_body().collect().await.unwrap().to_bytes();
-        let (mut message, mut trailers) = (Bytes::new(), String::new());
+        let mut message = Bytes::new();
+        let mut trailers = String::new();
         while body.has_remaining() {
-            let (flag, length) = (body.get_u8(), body.get_u32());
+            let flag = body.get_u8();
+            let length = body.get_u32();
             let frame = body.split_to(length as usize);
             match flag {
                 TRAILERS => trailers = String::from_utf8(frame.to_vec()).unwrap(),

@@ -45,7 +45,8 @@ async fn streamed_appends_share_syncs_on_every_node() {
     for node in cluster.nodes() {
         before.push((node, count(&cluster, node, SYNCS).await));
     }
-    let (mut stream, mut acks) = (client.stream_append(StreamOptions::default()), Vec::new());
+    let mut stream = client.stream_append(StreamOptions::default());
+    let mut acks = Vec::new();
     for _ in 0..MESSAGES {
         let message = input::text_message(&id, visitor("anna"), PURPOSE, "hello");
         acks.push(stream.send(message).await.unwrap());
@@ -197,7 +198,8 @@ async fn count_live_chat<const N: usize>(names: [&str; N], are_remote: bool) -> 
     send(anna.clone(), false).await;
     // The visitor's numbers then differ from the stored ones.
     send(agent.clone(), true).await;
-    let (mut staff, mut own) = (client.feed(), tenant.client_of("subject", "anna").await.feed());
+    let mut staff = client.feed();
+    let mut own = tenant.client_of("subject", "anna").await.feed();
     for _ in 0..SUBSCRIPTIONS {
         staff.subscribe(input::by_id(&id), "marketing", TailStart::AfterSeq(2));
         own.subscribe(input::by_id(&id), "marketing", TailStart::AfterSeq(1));
@@ -246,7 +248,8 @@ async fn every_stage_of_a_live_message_is_timed() {
     .await;
     let client = cluster.client(TENANT).await;
     let created = client.create_conversation(input::support("chat", visitor("anna"), PURPOSE));
-    let (id, mut feed) = (created.await.unwrap().conversation.id, client.feed());
+    let id = created.await.unwrap().conversation.id;
+    let mut feed = client.feed();
     for _ in 0..SUBSCRIPTIONS {
         feed.subscribe(input::by_id(&id), PURPOSE, TailStart::AfterSeq(0));
     }

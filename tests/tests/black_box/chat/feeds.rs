@@ -113,7 +113,8 @@ async fn an_erasure_drops_what_a_finished_tail_has_buffered(cluster: &Cluster) {
     const LAST: u64 = 47;
     let tenant = Tenant::new(cluster, "buffers");
     let client = cluster.client(tenant.name).await;
-    let (id, text) = (create(&client, "anna").await, "x".repeat(100_000));
+    let id = create(&client, "anna").await;
+    let text = "x".repeat(100_000);
     for _ in 1..LAST {
         append_text(&client, &id, "anna", &text).await.unwrap();
     }
@@ -194,7 +195,8 @@ async fn a_visitor_gets_only_what_is_theirs(cluster: &Cluster) {
 
 async fn each_message_arrives_once_and_in_order(cluster: &Cluster) {
     let client = cluster.client(TENANT).await;
-    let (mut feed, mut chats) = (client.feed(), HashMap::new());
+    let mut feed = client.feed();
+    let mut chats = HashMap::new();
     for number in 0..24 {
         let name = format!("chat-{number}");
         let conversation = create(&client, &name).await;
@@ -257,7 +259,8 @@ async fn a_feed_counts_as_one_tail() {
     // Shorter than the wait that a full node asks for, so its refusal is final.
     context.timeouts.call = Duration::from_secs(4);
     let client = connect(context).await;
-    let (mut first, mut second) = (client.feed(), client.feed());
+    let mut first = client.feed();
+    let mut second = client.feed();
     for _ in 0..3 {
         follow(&mut first, "anna", PURPOSE, 1).await;
     }

@@ -63,7 +63,8 @@ async fn read_through_every_node(cluster: &Cluster, chats: &Arc<Vec<Chat>>) {
         let client = cluster.client_of(node, TENANT).await;
         let mut readers = JoinSet::new();
         for reader in 0..READERS {
-            let (client, chats) = (client.clone(), Arc::clone(chats));
+            let client = client.clone();
+            let chats = Arc::clone(chats);
             readers.spawn(async move {
                 for chat in chats.iter().skip(reader).step_by(READERS) {
                     check(&client, chat).await;

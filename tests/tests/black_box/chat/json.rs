@@ -167,7 +167,8 @@ async fn both_versions_of_http_take_json_behind_the_gate() {
         endpoint: cluster.context("platform", TENANT, Some(1)).endpoints[0].clone(),
         ca: fs::read(cluster.dir().join("tls/ca.pem")).unwrap(),
     };
-    let (platform, dpo) = (bearer(&cluster, "platform").await, bearer(&cluster, "dpo").await);
+    let platform = bearer(&cluster, "platform").await;
+    let dpo = bearer(&cluster, "dpo").await;
     for (name, connection) in [
         ("one", platform.connect_http1(&node)),
         ("two", platform.connect(&node)),

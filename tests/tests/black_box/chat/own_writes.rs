@@ -56,10 +56,8 @@ impl Person {
             Some(header) => header["tenant"] = json!("shop"),
             None => request["tenant"] = json!("shop"),
         }
-        let (head, body) = (
-            self.caller.post(&format!("/eunoe.{service}/{method}")),
-            Bytes::from(request.to_string()),
-        );
+        let head = self.caller.post(&format!("/eunoe.{service}/{method}"));
+        let body = Bytes::from(request.to_string());
         let response = json::send(&self.connection, head, stream::iter([body])).await;
         let status = response.status().as_u16();
         response.into_body().next().await.unwrap().map_err(|error| {
@@ -100,10 +98,8 @@ async fn apply(cluster: &Cluster, tokens: &str) {
 }
 
 async fn assert_refusals(anna: &Person, id: &Value) {
-    let (tom, time) = (
-        json!({"subject": "tom", "kind": "PARTICIPANT_KIND_AGENT"}),
-        "2026-01-01T00:00:00Z",
-    );
+    let tom = json!({"subject": "tom", "kind": "PARTICIPANT_KIND_AGENT"});
+    let time = "2026-01-01T00:00:00Z";
     for (more, expected) in [
         (
             json!({"participants": [{}, tom]}),
@@ -166,10 +162,8 @@ async fn a_token_writes_only_as_its_own_person_and_within_its_limits() {
     assert_eq!(anna.create("chat", none()).await.unwrap_err(), "403 ROLE");
     let tokens = "[tokens]\npurposes = ['support']\nconversations_per_day = 1\nmegabytes_per_day = 1\n";
     apply(&cluster, tokens).await;
-    let (id, other) = (
-        anna.create("chat", none()).await.unwrap(),
-        bert.create("chat", none()).await.unwrap(),
-    );
+    let id = anna.create("chat", none()).await.unwrap();
+    let other = bert.create("chat", none()).await.unwrap();
     assert_ne!(id, other);
     assert_eq!(anna.create("chat", none()).await.unwrap(), id);
     assert_eq!(

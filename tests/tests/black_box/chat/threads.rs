@@ -47,10 +47,8 @@ async fn both_exports_and_the_import_carry_parents_and_annotations() {
     ] {
         write(source, &format!("annotate --seq 5 --from visitor {change}")).await;
     }
-    let (copy, kept) = (
-        source.export("anna", "copy", "").await,
-        string(&source.lines("read --ref t").await[3], "id"),
-    );
+    let copy = source.export("anna", "copy", "").await;
+    let kept = string(&source.lines("read --ref t").await[3], "id");
     assert_eq!(
         copy.matches(&format!(r#""parent_message_id":"{kept}""#)).count(),
         2

@@ -44,7 +44,8 @@ fn listed_flags(help: &str) -> Vec<String> {
 
 /// Walks the help of a program.
 async fn commands_of(program: &Path) -> Commands {
-    let (mut found, mut pending) = (Commands::new(), vec![String::new()]);
+    let mut found = Commands::new();
+    let mut pending = vec![String::new()];
     while let Some(command) = pending.pop() {
         let help = stdout_of(&mut help_command(program, &command)).await;
         for name in listed_commands(&help) {

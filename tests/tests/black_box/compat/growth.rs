@@ -56,7 +56,8 @@ async fn upgraded(release: Release, directory: &std::path::Path) -> (Cluster, Ve
         ..Setup::default()
     })
     .await;
-    let (client, mut chats) = (cluster.client(TENANT).await, Vec::new());
+    let client = cluster.client(TENANT).await;
+    let mut chats = Vec::new();
     for number in 0..24 {
         chats.push(create_chat(&client, &format!("old-{number}")).await);
     }
@@ -81,7 +82,8 @@ async fn one_group_splits_into_nine_during_appends_a_purge_and_a_watch_with_a_no
 pub(super) async fn assert_one_group_splits(release: Release) {
     let directory = tempfile::tempdir().unwrap();
     let (mut cluster, old, ciphertext) = upgraded(release, directory.path()).await;
-    let ((erased, kept), client) = (old.split_at(2), cluster.client_of(1, TENANT).await);
+    let (erased, kept) = old.split_at(2);
+    let client = cluster.client_of(1, TENANT).await;
     set_replicas(&cluster, "3").await;
     let position = client
         .list_inbox(ListInboxRequest::default())
@@ -94,7 +96,8 @@ pub(super) async fn assert_one_group_splits(release: Release) {
     load.progress().limit_rate(40);
     cluster.kill(3).await;
 
-    let (mut new, mut erasures) = (Vec::new(), Vec::new());
+    let mut new = Vec::new();
+    let mut erasures = Vec::new();
     for groups in 2..=9 {
         if groups % 4 == 2 {
             erasures.push(
@@ -103,7 +106,8 @@ pub(super) async fn assert_one_group_splits(release: Release) {
                     .id,
             );
         }
-        let (command, name) = (format!("split-groups {groups}"), format!("new-{groups}"));
+        let command = format!("split-groups {groups}");
+        let name = format!("new-{groups}");
         let (split, chat) = tokio::join!(operate(&cluster, &command), create_chat(&client, &name));
         assert_eq!(split["groups"], groups);
         new.push(chat);
@@ -136,7 +140,8 @@ pub(super) async fn assert_one_group_splits(release: Release) {
     }
 
     // The only data is the release's, of one group, and the newest key trees know of nine.
-    let (mut node, mut holders) = (NewNode::configure(&cluster, 5, &[]), Vec::new());
+    let mut node = NewNode::configure(&cluster, 5, &[]);
+    let mut holders = Vec::new();
     for holder in cluster.nodes() {
         holders.push(HandOverProcess::start(&cluster, holder, &node).await);
     }

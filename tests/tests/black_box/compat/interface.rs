@@ -53,10 +53,8 @@ pub(super) async fn assert_cli_works_with_new_nodes(release: Release) {
     old.store_chat("kept").await;
     new.store_chat("erased").await;
     new.erase_with_evidence("erased").await;
-    let (by_old, by_new) = (
-        old.verify_evidence("erased").await,
-        new.verify_evidence("erased").await,
-    );
+    let by_old = old.verify_evidence("erased").await;
+    let by_new = new.verify_evidence("erased").await;
     assert_kept(&key_paths(&by_old, ""), &key_paths(&by_new, ""));
     assert_eq!(old.run("read --ref kept").await[0]["text"], "edited");
     for line in [
@@ -67,7 +65,8 @@ pub(super) async fn assert_cli_works_with_new_nodes(release: Release) {
         "erasure list",
         "cluster status --role operator",
     ] {
-        let (by_old, by_new) = (old.run(line).await.into(), new.run(line).await.into());
+        let by_old = old.run(line).await.into();
+        let by_new = new.run(line).await.into();
         assert_kept(&key_paths(&by_old, line), &key_paths(&by_new, line));
     }
 
@@ -77,10 +76,12 @@ pub(super) async fn assert_cli_works_with_new_nodes(release: Release) {
     let [old, new] = [old, new].map(|cli| cli.with("--tenant shop"));
     let written_by_new = shop::write(&new).await;
     assert_kept(&printed_keys(written_by_old), &printed_keys(written_by_new));
-    let (by_old, by_new) = (shop::read(&old).await, shop::read(&new).await);
+    let by_old = shop::read(&old).await;
+    let by_new = shop::read(&new).await;
     assert_kept(&printed_keys(by_old), &printed_keys(by_new));
     let line = shop::LEDGER;
-    let (by_old, by_new) = (old.run(line).await.into(), new.run(line).await.into());
+    let by_old = old.run(line).await.into();
+    let by_new = new.run(line).await.into();
     assert_kept(&key_paths(&by_old, line), &key_paths(&by_new, line));
 }
 

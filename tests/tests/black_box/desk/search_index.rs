@@ -282,7 +282,8 @@ async fn a_scan_reads_each_message_once_and_caches_few_keys() {
         page_size: 20,
         ..Default::default()
     };
-    let (before, mut hits) = (metric(&cluster, node, DECRYPTED).await, 0);
+    let before = metric(&cluster, node, DECRYPTED).await;
+    let mut hits = 0;
     loop {
         let page = client.search_messages(request.clone()).await.unwrap();
         assert_eq!(page.reached_time.is_some(), !page.next_page_token.is_empty());

@@ -12,10 +12,8 @@ async fn a_ticket_is_taken_handed_over_reopened_found_and_erased() {
     let tenant = &Tenant::new(&cluster, "desk");
     open(tenant, "bert", "Klingel").await;
     open(tenant, "anna", "Bremse-quietscht").await;
-    let (ida, jon) = (
-        tenant.token("agent", "ida").await,
-        tenant.token("agent", "jon").await,
-    );
+    let ida = tenant.token("agent", "ida").await;
+    let jon = tenant.token("agent", "jon").await;
     assert_column(tenant, "inbox --unassigned", "ref", json!(["anna", "bert"])).await;
     assert_column(tenant, &format!("inbox {ida}"), "ref", json!([])).await;
 

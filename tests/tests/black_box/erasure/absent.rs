@@ -124,10 +124,8 @@ async fn a_suspended_node_gets_no_share_and_replaces_a_lost_node_once_it_is_read
     let mut cluster = start(SHORT_LEASE).await;
     until_shares_can_be_deferred(&cluster).await;
     let client = cluster.client_of(1, TENANT).await;
-    let (anna, bert) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
     let vault = cluster.data_dir(3).join("vault");
     let before = list(&vault);
     run_node_command(&cluster, &["suspend", "--reason", "moved"], 3).await;
@@ -211,7 +209,8 @@ async fn a_returning_node_gets_a_share_of_its_own_and_destroys_the_old_one() {
         .await;
     assert_eq!(rotated[0]["absent"], serde_json::json!([3]));
     let vaults = [1, 2, 3].map(|node| cluster.data_dir(node).join("vault"));
-    let (old, missed) = (list(&vaults[2]), cluster.status_of(1).await.epoch);
+    let old = list(&vaults[2]);
+    let missed = cluster.status_of(1).await.epoch;
     assert!(!old.is_empty());
     cluster.restart(&[3]).await;
     history.until_all_have_attested(&cluster).await;

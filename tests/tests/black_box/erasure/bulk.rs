@@ -57,7 +57,9 @@ fn newcomers(client: Client, ended: Arc<AtomicBool>, worker: usize) -> JoinHandl
 /// conversation with its message count, and the new conversation.
 async fn erase_while_writing(client: Client, name: String) -> ((String, u64), Transcript) {
     let first = visit(&client, &name, &format!("{name} once")).await;
-    let (talking, conversation, author) = (client.clone(), first.conversation.clone(), name.clone());
+    let talking = client.clone();
+    let conversation = first.conversation.clone();
+    let author = name.clone();
     let writer = tokio::spawn(async move {
         for number in 0u64.. {
             if let Err(error) =
@@ -85,9 +87,11 @@ async fn e13_writes_during_re_keys_are_not_lost_or_tied_to_an_erased_person() {
     let arriving: Vec<_> = (0..3)
         .map(|worker| newcomers(client.clone(), Arc::clone(&ended), worker))
         .collect();
-    let (mut erased_conversations, mut live) = (Vec::new(), Vec::new());
+    let mut erased_conversations = Vec::new();
+    let mut live = Vec::new();
     for round in 0..ROUNDS {
-        let (mut tasks, mut next) = (JoinSet::new(), 0);
+        let mut tasks = JoinSet::new();
+        let mut next = 0;
         while next < PEOPLE_PER_ROUND || !tasks.is_empty() {
             if next < PEOPLE_PER_ROUND && tasks.len() < CONCURRENCY {
                 tasks.spawn(erase_while_writing(
@@ -134,7 +138,8 @@ async fn e13_writes_during_re_keys_are_not_lost_or_tied_to_an_erased_person() {
 
 /// Asserts that every erasure of the test is destroyed, with all of its keys.
 async fn assert_all_destroyed(client: &Client) {
-    let (mut all, mut destroyed) = (client.erasures().list(0), 0);
+    let mut all = client.erasures().list(0);
+    let mut destroyed = 0;
     while let Some(page) = all.next_page().await.unwrap() {
         for erasure in page {
             wait_for(client, &erasure.id, ErasureState::Destroyed).await;

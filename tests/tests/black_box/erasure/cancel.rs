@@ -55,19 +55,15 @@ async fn assert_everywhere_intact(cluster: &Cluster, conversation: &str) {
 async fn e15_held_erasure_waits_and_can_be_cancelled_until_keys_are_destroyed() {
     let mut cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
     let request = RequestErasureRequest {
         request_id: "thought again".into(),
         ..held("anna")
     };
     let erasure = erase(&client, request.clone()).await;
-    let (fence, end) = (
-        erasure.fence_time.expect("is fenced"),
-        erasure.hold_end_time.expect("is held"),
-    );
+    let fence = erasure.fence_time.expect("is fenced");
+    let end = erasure.hold_end_time.expect("is held");
     assert_eq!(end.seconds, fence.seconds + i64::from(HOUR));
 
     // A re-key skips the held erasure, even though it is urgent.
@@ -179,10 +175,8 @@ async fn dpo_cancels_any_erasure_and_a_platform_only_its_own() {
     let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
     let dpo = connect(cluster.context("dpo", TENANT, None)).await;
-    let (anna, bert) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
     let by_dpo = erase(&dpo, held("anna")).await;
     let by_platform = erase(&client, held("bert")).await;
     assert_eq!(refusal(&client, &by_dpo.id).await, "ROLE");

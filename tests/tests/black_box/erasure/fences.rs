@@ -14,10 +14,8 @@ use super::{
 async fn e14_fence_applies_to_every_read_on_every_node_and_only_to_its_target() {
     let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
     let mut nodes = Vec::new();
     for node in cluster.nodes() {
         let node_client = cluster.client_of(node, TENANT).await;
@@ -84,19 +82,15 @@ async fn e14_fence_applies_to_every_read_on_every_node_and_only_to_its_target() 
 async fn e19_node_paused_beyond_its_lease_serves_nothing_erased_meanwhile() {
     let cluster = start(SHORT_LEASE).await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
     for paused in cluster.nodes() {
         let paused_client = cluster.client_of(paused, TENANT).await;
         assert_intact(&paused_client, &bert).await;
     }
     let paused = 3;
-    let (awake, paused_client) = (
-        cluster.client_of(1, TENANT).await,
-        cluster.client_of(paused, TENANT).await,
-    );
+    let awake = cluster.client_of(1, TENANT).await;
+    let paused_client = cluster.client_of(paused, TENANT).await;
     cluster.process(paused).signal(Signal::STOP);
     let erasure = erase(&awake, subject("anna", true)).await;
     assert_erased(&awake, &anna).await;
@@ -109,7 +103,8 @@ async fn e19_node_paused_beyond_its_lease_serves_nothing_erased_meanwhile() {
     assert_eq!(destroyed.missing_nodes, [paused]);
     let reads: Vec<_> = (0..8)
         .map(|_| {
-            let (paused_client, anna) = (paused_client.clone(), anna.clone());
+            let paused_client = paused_client.clone();
+            let anna = anna.clone();
             tokio::spawn(async move { assert_erased(&paused_client, &anna).await })
         })
         .collect();
@@ -130,10 +125,8 @@ async fn e19_node_paused_beyond_its_lease_serves_nothing_erased_meanwhile() {
 async fn a_fence_survives_every_kill() {
     let mut cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
     erase(&client, subject("anna", false)).await;
     // Nothing is flushed yet, so the state is rebuilt from the Raft log.
     cluster.kill_all().await;
@@ -147,7 +140,8 @@ async fn a_fence_survives_every_kill() {
     let dora = create_chat(&client, "dora").await;
     let erasure = erase(&client, subject("dora", true)).await;
     wait_for(&client, &erasure.id, ErasureState::Destroyed).await;
-    let (mut all, mut rekeyed) = (client.erasures().list(0), 0);
+    let mut all = client.erasures().list(0);
+    let mut rekeyed = 0;
     while let Some(page) = all.next_page().await.unwrap() {
         rekeyed += page
             .iter()

@@ -25,7 +25,8 @@ pub(super) async fn assert_copy_stays_sealed(cluster: &mut Cluster, node: u64, c
     for other in &others {
         cluster.kill(*other).await;
     }
-    let (node_dir, aside) = (cluster.node_dir(node), cluster.dir().join("aside"));
+    let node_dir = cluster.node_dir(node);
+    let aside = cluster.dir().join("aside");
     fs::rename(&node_dir, &aside).unwrap();
     copy_dir(&aside, &node_dir);
     assert!(

@@ -53,7 +53,8 @@ async fn the_first_visitor_is_the_principal_even_after_an_agent_or_a_bot() {
     let shell = Shell::start().await;
     let client = shell.cluster.client(TENANT).await;
     for (kind, role) in [(ParticipantKind::Agent, "agent"), (ParticipantKind::Bot, "bot")] {
-        let (staff, customer) = (format!("{role}/1"), format!("customer/{role}"));
+        let staff = format!("{role}/1");
+        let customer = format!("customer/{role}");
         let mut request = input::support(role, input::participant(kind, &staff), PURPOSE);
         request
             .participants

@@ -17,7 +17,8 @@ async fn e14_appends_that_race_with_a_fence_are_erased_or_refused() {
     let id = create_chat(&client, "anna").await;
     let mut writers = Vec::new();
     for node in [1, 2, 3, 1, 2, 3] {
-        let (node_client, id) = (cluster.client_of(node, TENANT).await, id.clone());
+        let node_client = cluster.client_of(node, TENANT).await;
+        let id = id.clone();
         writers.push(tokio::spawn(async move {
             for number in 0.. {
                 if let Err(error) = append_text(&node_client, &id, "anna", &format!("racing {number}")).await
@@ -56,13 +57,12 @@ async fn e14_appends_that_race_with_a_fence_are_erased_or_refused() {
 async fn e14_a_stream_that_races_with_a_fence_ends_in_refusals() {
     let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
     let node_client = cluster.client_of(2, TENANT).await;
     let mut stream = node_client.stream_append(StreamOptions::default());
-    let (mut acks, mut erasing) = (Vec::new(), None);
+    let mut acks = Vec::new();
+    let mut erasing = None;
     for number in 0..600 {
         if number == 200 {
             let client = client.clone();
@@ -76,7 +76,8 @@ async fn e14_a_stream_that_races_with_a_fence_ends_in_refusals() {
         }
     }
     erasing.unwrap().await.unwrap();
-    let (mut stored, mut refused) = (BTreeMap::new(), 0);
+    let mut stored = BTreeMap::new();
+    let mut refused = 0;
     for (name, ack) in acks {
         match ack.await {
             Ok(_) => *stored.entry(name).or_insert(MESSAGES) += 1,
@@ -108,24 +109,20 @@ async fn e14_a_stream_that_races_with_a_fence_ends_in_refusals() {
 async fn e14_fence_resets_a_tail_with_an_erased_event() {
     let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
     for node in cluster.nodes() {
         let node_client = cluster.client_of(node, TENANT).await;
         let name = format!("carl-{node}");
         let carl = create_chat(&client, &name).await;
-        let (mut tail, mut other) = (
-            node_client
-                .tail(input::by_id(&carl), PURPOSE, TailStart::AfterSeq(0))
-                .await
-                .unwrap(),
-            node_client
-                .tail(input::by_id(&bert), PURPOSE, TailStart::AfterSeq(0))
-                .await
-                .unwrap(),
-        );
+        let mut tail = node_client
+            .tail(input::by_id(&carl), PURPOSE, TailStart::AfterSeq(0))
+            .await
+            .unwrap();
+        let mut other = node_client
+            .tail(input::by_id(&bert), PURPOSE, TailStart::AfterSeq(0))
+            .await
+            .unwrap();
         for _ in 0..MESSAGES {
             assert!(matches!(
                 tail.next().await.unwrap().unwrap(),

@@ -72,7 +72,8 @@ async fn e7_node_started_from_old_files_shows_nothing_erased_and_converges() {
     let mut cluster = start(SHORT_LEASE).await;
     let mut client = cluster.client(TENANT).await;
     let kept = create_chat(&client, "kept").await;
-    let (mut erased, mut live) = (Vec::new(), vec![kept]);
+    let mut erased = Vec::new();
+    let mut live = vec![kept];
     for old in [OldFiles::States, OldFiles::AllButVault, OldFiles::Everything] {
         let name = format!("{old:?}");
         let anna = create_chat(&client, &name).await;
@@ -109,10 +110,8 @@ async fn e7_node_started_from_old_files_shows_nothing_erased_and_converges() {
             "{old:?}: {before:?}"
         );
         // Read continuously, from before the node is up until it responds.
-        let (read, again) = (
-            assert_erased_from_start_up(&node_client, &anna),
-            assert_erased_from_start_up(&node_client, &anna),
-        );
+        let read = assert_erased_from_start_up(&node_client, &anna);
+        let again = assert_erased_from_start_up(&node_client, &anna);
         let up = async {
             match old {
                 OldFiles::States => cluster.restart(&[NODE]).await,
@@ -151,7 +150,8 @@ async fn assert_matches_peers(cluster: &mut Cluster, live: &[String], erased: &[
             let groups = cluster.status_of(node).await.groups;
             groups.iter().map(|group| group.applied).collect::<Vec<u64>>()
         };
-        let (others, mine) = (applied(1).await, applied(NODE).await);
+        let others = applied(1).await;
+        let mine = applied(NODE).await;
         mine.iter().zip(&others).all(|(mine, other)| mine >= other)
     })
     .await;

@@ -64,10 +64,8 @@ async fn one_vault_alone_unseals_nothing_and_two_of_three_do() {
 async fn e21_rolled_back_vault_is_detected_destroyed_and_given_a_new_share() {
     let mut cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
     let vault = cluster.node_dir(3).join("vault");
     cluster.terminate(3).await;
     let copy = fs::read(&vault).unwrap();
@@ -96,10 +94,8 @@ async fn e21_rolled_back_vault_is_detected_destroyed_and_given_a_new_share() {
 async fn e22_lost_node_is_covered_by_other_attestations_and_by_evidence() {
     let mut cluster = start(SHORT_LEASE).await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
     let lost_client = cluster.client_of(3, TENANT).await;
     for id in [&anna, &bert] {
         assert_intact(&lost_client, id).await;
@@ -143,7 +139,8 @@ async fn e22_lost_node_is_covered_by_other_attestations_and_by_evidence() {
 /// A node that had the root may also have the transparency log's key. Asserts that the key is replaced, and
 /// that an auditor with the old policy can follow the change.
 async fn assert_log_key_is_replaced(cluster: &Cluster, before: &Path) {
-    let (now, copy) = (cluster.dir().join("policy-now"), cluster.dir().join("copy"));
+    let now = cluster.dir().join("policy-now");
+    let copy = cluster.dir().join("copy");
     until_another_log_key(cluster, &log_key(before), &now).await;
     cluster.cli(&["audit", "fetch", path(&copy)]).await;
     let (code, output) = verify(cluster, &copy, before).await;

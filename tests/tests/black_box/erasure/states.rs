@@ -16,11 +16,9 @@ async fn e8_unresponsive_node_is_listed_as_missing_until_it_attests() {
     // Destruction waits for an unresponsive node's lease to expire, because its memory may still hold keys.
     let mut cluster = start(SHORT_LEASE).await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert, carl) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-        create_chat(&client, "carl").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
+    let carl = create_chat(&client, "carl").await;
     let erasure = erase(&client, subject("anna", true)).await;
     let erasure = wait_for(&client, &erasure.id, ErasureState::Destroyed).await;
     assert!(erasure.grade() == ErasureGrade::Full && erasure.keys_left == 0);
@@ -98,11 +96,10 @@ async fn erasing_a_conversation_leaves_the_persons_other_conversations() {
 #[ignore = "for make test-all"]
 async fn tenant_erasure_needs_two_requesters_and_spares_other_tenants() {
     let cluster = start(URGENT_REKEYS_ONLY).await;
-    let (client, other) = (cluster.client(TENANT).await, cluster.client("other").await);
-    let (anna, kept) = (
-        create_chat(&client, "anna").await,
-        create_chat(&other, "anna").await,
-    );
+    let client = cluster.client(TENANT).await;
+    let other = cluster.client("other").await;
+    let anna = create_chat(&client, "anna").await;
+    let kept = create_chat(&other, "anna").await;
     let request = RequestErasureRequest {
         target: Some(Target::WholeTenant(true)),
         reason: ErasureReason::ContractEnded.into(),

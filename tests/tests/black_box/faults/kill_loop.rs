@@ -58,7 +58,8 @@ async fn kills_during_erasures_expose_nothing_fenced_and_lose_nothing_acked() {
 
 async fn kill_many(cluster: &mut Cluster, load: &Load) {
     let kills = std::env::var("EUNOE_KILLS").map_or(KILLS_DEFAULT, |kills| kills.parse().unwrap());
-    let (progress, mut random) = (load.progress(), Random::new());
+    let progress = load.progress();
+    let mut random = Random::new();
     let mut killed = 0;
     while killed < kills {
         progress.advance(ADVANCE).await;
@@ -81,7 +82,8 @@ pub(crate) struct ErasureLoad {
 impl ErasureLoad {
     /// Starts the tasks. `name` is the prefix of all the people's names.
     pub(crate) async fn start(cluster: &Cluster, name: &str) -> Self {
-        let (ended, completed_reads) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
+        let ended = Arc::new(AtomicBool::new(false));
+        let completed_reads = Arc::new(AtomicU64::new(0));
         let (fenced, fenced_receiver) = watch::channel(Vec::new());
         let mut readers = Vec::new();
         for node in cluster.nodes() {
@@ -117,7 +119,8 @@ impl ErasureLoad {
         })
         .await;
         self.ended.store(true, Ordering::Relaxed);
-        let (fenced, mut anomalies) = (self.eraser.await.unwrap(), Anomalies::default());
+        let fenced = self.eraser.await.unwrap();
+        let mut anomalies = Anomalies::default();
         for reader in self.readers {
             anomalies.merge(reader.await.unwrap());
         }

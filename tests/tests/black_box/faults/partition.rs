@@ -117,10 +117,8 @@ async fn erase_while_partitioned(is_cut: impl Fn(u64, u64) -> bool) {
     })
     .await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
     let leader_id = leader(&cluster, 1).await.unwrap();
     let mut nodes = cluster.nodes();
     let at = nodes.iter().position(|node| is_cut(*node, leader_id)).unwrap();
@@ -204,10 +202,8 @@ async fn a_node_that_falls_back_to_an_older_state_shows_nothing_that_was_erased_
     cluster.stop().await;
     cluster.start_again().await;
     let client = cluster.client(TENANT).await;
-    let (anna, carl) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "carl").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let carl = create_chat(&client, "carl").await;
     let killed = 3;
     let killed_client = short_timeout_client(&cluster, killed).await;
     for id in [&anna, &carl, &kept] {

@@ -21,7 +21,8 @@ async fn a_rolled_back_node_is_quarantined_until_it_is_removed() {
     let mut cluster = start(SHORT_LEASE).await;
     let client = cluster.client_of(1, TENANT).await;
     let anna = create_chat(&client, "anna").await;
-    let (dir, copy) = (cluster.node_dir(3), tempfile::tempdir().unwrap());
+    let dir = cluster.node_dir(3);
+    let copy = tempfile::tempdir().unwrap();
     cluster.terminate(3).await;
     copy_dir(&dir, copy.path());
     cluster.restart(&[3]).await;
@@ -76,7 +77,8 @@ async fn a_rolled_back_node_is_quarantined_until_it_is_removed() {
 pub(crate) async fn undo_an_erasure(cluster: &mut Cluster, meanwhile: impl AsyncFnOnce(&Cluster, &str)) {
     let client = cluster.client(TENANT).await;
     create_chat(&client, "undone").await;
-    let (dir, copy) = (cluster.node_dir(1), tempfile::tempdir().unwrap());
+    let dir = cluster.node_dir(1);
+    let copy = tempfile::tempdir().unwrap();
     cluster.terminate(1).await;
     copy_dir(&dir, copy.path());
     cluster.restart(&[1]).await;

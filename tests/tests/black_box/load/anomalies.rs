@@ -68,7 +68,9 @@ impl Anomalies {
     /// Checks a conversation as a reader saw it. It must contain exactly the messages in `positions`.
     pub(super) fn check(&mut self, conversation: &str, positions: &AckedPositions, shown: &[Message]) {
         let name = |text: &str| format!("{text} in {conversation}");
-        let (mut present, mut newest, mut last) = (BTreeSet::new(), BTreeMap::new(), 0u64);
+        let mut present = BTreeSet::new();
+        let mut newest = BTreeMap::new();
+        let mut last = 0u64;
         for message in shown {
             let is_behind = message.seq <= last;
             last = last.max(message.seq);
@@ -84,10 +86,8 @@ impl Anomalies {
             let newest = newest.entry(writer).or_insert(number);
             let is_late = number < *newest;
             *newest = number.max(*newest);
-            let (acked, position) = (
-                positions.get(text),
-                AckedPosition::new(message.seq, &message.id, message.time),
-            );
+            let acked = positions.get(text);
+            let position = AckedPosition::new(message.seq, &message.id, message.time);
             if is_behind || is_late || acked.is_some_and(|acked| acked.seq != position.seq) {
                 self.out_of_order.insert(name(text));
             } else if acked != Some(&position) {

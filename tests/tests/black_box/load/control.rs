@@ -41,7 +41,8 @@ fn positions(stored: &[Message]) -> AckedPositions {
 /// Applies a change to the messages and returns the counts: lost, duplicated, out of order, read after a
 /// fence.
 fn found_after(change: impl FnOnce(&mut Vec<Message>)) -> [usize; 4] {
-    let (mut shown, mut anomalies) = (stored(), Anomalies::default());
+    let mut shown = stored();
+    let mut anomalies = Anomalies::default();
     change(&mut shown);
     anomalies.check(CONVERSATION, &positions(&stored()), &shown);
     counts(&anomalies)
@@ -96,7 +97,8 @@ fn missing_duplicated_and_swapped_messages_are_counted_separately() {
 
 #[test]
 fn duplicate_acked_at_its_second_position_is_not_out_of_order() {
-    let (mut shown, mut anomalies) = (stored(), Anomalies::default());
+    let mut shown = stored();
+    let mut anomalies = Anomalies::default();
     let first = Message {
         id: "another".to_owned(),
         ..shown[1].clone()
@@ -116,7 +118,8 @@ fn duplicate_acked_at_its_second_position_is_not_out_of_order() {
 
 #[test]
 fn unacknowledged_message_is_reported_as_another_anomaly() {
-    let (mut shown, mut anomalies) = (stored(), Anomalies::default());
+    let mut shown = stored();
+    let mut anomalies = Anomalies::default();
     shown[3].id = "another".to_owned();
     anomalies.check(CONVERSATION, &positions(&stored()), &shown);
     assert_eq!(
@@ -138,7 +141,8 @@ fn unacknowledged_message_is_reported_as_another_anomaly() {
 #[test]
 fn timed_out_subscriber_counts_only_skipped_messages_as_lost() {
     let found = |messages: Vec<Message>, abort_reason: Option<&str>| {
-        let (mut anomalies, abort_reason) = (Anomalies::default(), abort_reason.map(str::to_owned));
+        let mut anomalies = Anomalies::default();
+        let abort_reason = abort_reason.map(str::to_owned);
         let received = TailRecord {
             messages,
             abort_reason,

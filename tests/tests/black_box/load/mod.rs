@@ -77,7 +77,8 @@ impl Progress {
     /// Waits for a condition that only further writes can make true. A slow load gets as much time as it
     /// needs.
     pub(crate) async fn advance_until(&self, what: &str, mut holds: impl AsyncFnMut() -> bool) {
-        let (started, enough) = (Instant::now(), self.acks() + MESSAGES_MAX);
+        let started = Instant::now();
+        let enough = self.acks() + MESSAGES_MAX;
         while !holds().await {
             let is_overdue = started.elapsed() > WAIT_TIMEOUT && self.acks() > enough;
             assert!(!is_overdue, "not within {MESSAGES_MAX} messages: {what}");
@@ -132,7 +133,8 @@ impl Load {
         let progress = Progress::default();
         let load = LOADS.fetch_add(1, Ordering::Relaxed);
         let shared = create(client, &format!("{load}-shared")).await;
-        let (mut writers, mut conversations) = (Vec::new(), vec![shared.id.clone()]);
+        let mut writers = Vec::new();
+        let mut conversations = vec![shared.id.clone()];
         for (number, method) in WRITERS.iter().enumerate() {
             let own = create(client, &format!("{load}-own-{number}")).await;
             conversations.push(own.id.clone());
@@ -192,13 +194,15 @@ impl Load {
     pub(crate) async fn end_and_compare(self, cluster: &Cluster) -> (StoredMessages, Anomalies) {
         let sent = self.progress.end(self.writers).await;
         print_outcomes(&sent);
-        let (mut acknowledged, mut anomalies) = (acknowledged(&sent), Anomalies::default());
+        let mut acknowledged = acknowledged(&sent);
+        let mut anomalies = Anomalies::default();
         // A majority always recovered within the call timeout, so every call must have succeeded.
         let failed = sent.iter().filter_map(|sent| sent.result.as_ref().err());
         anomalies
             .other
             .extend(failed.map(|error| format!("a call failed: {error}")));
-        let (mut stored, mut retained) = (BTreeMap::new(), BTreeMap::new());
+        let mut stored = BTreeMap::new();
+        let mut retained = BTreeMap::new();
         for (conversation, _) in &self.subscribers {
             let positions = acknowledged.remove(conversation).unwrap_or_default();
             let messages = compare_nodes(cluster, conversation, &positions, &mut anomalies).await;
@@ -211,7 +215,8 @@ impl Load {
         self.heads.send_replace(Some(heads.collect()));
         for (conversation, subscriber) in self.subscribers {
             let received = subscriber.await.expect("the subscriber task finishes");
-            let (positions, stored) = (&retained[&conversation], &stored[&conversation]);
+            let positions = &retained[&conversation];
+            let stored = &stored[&conversation];
             anomalies.check_tail(&conversation, positions, stored, &received);
         }
         let retained = StoredMessages {

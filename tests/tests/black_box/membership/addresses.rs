@@ -125,7 +125,8 @@ async fn one_node_moves_although_the_other_configurations_are_outdated() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_command_changes_addresses_and_an_unedited_configuration_does_not_undo_it() {
     let (mut cluster, nodes, id) = cluster_with_chat().await;
-    let (node, [client, peer]) = (&nodes[2], moved(&nodes[2]));
+    let node = &nodes[2];
+    let [client, peer] = moved(&nodes[2]);
     let certificate = cluster.dir().join("tls/node-3.pem");
     let new = [
         "--client",

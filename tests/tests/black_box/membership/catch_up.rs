@@ -118,7 +118,8 @@ impl MessageWriter {
         self.total += rounds * CONVERSATIONS;
         let mut writers = JoinSet::new();
         for index in 0..CONVERSATIONS {
-            let (client, conversation) = (client.clone(), conversations[index].clone());
+            let client = client.clone();
+            let conversation = conversations[index].clone();
             let numbers: Vec<usize> = (0..rounds)
                 .map(|round| first + round * CONVERSATIONS + index)
                 .collect();
@@ -199,7 +200,8 @@ pub(crate) async fn is_purged_behind(cluster: &Cluster, applied: &[(u32, u64)]) 
 
 async fn wait_until_caught_up(cluster: &Cluster, node: u64, other: u64) {
     until_true("the node catches up with another node", async || {
-        let (mine, others) = (applied(cluster, node).await, applied(cluster, other).await);
+        let mine = applied(cluster, node).await;
+        let others = applied(cluster, other).await;
         mine.iter().zip(&others).all(|(mine, other)| mine.1 >= other.1)
     })
     .await;

@@ -27,7 +27,8 @@ async fn member(cluster: &Cluster, id: u64) -> Node {
 
 /// Creates a key for a node, and a certificate that clients accept too.
 async fn new_key(cluster: &Cluster, id: u64) -> Identity {
-    let (realm, site) = (cluster.status_of(1).await.realm, member(cluster, id).await.site);
+    let realm = cluster.status_of(1).await.realm;
+    let site = member(cluster, id).await.site;
     let mut params = CertificateParams::new(["localhost", "127.0.0.1"].map(str::to_owned)).unwrap();
     let uri = format!("spiffe://{realm}/site/{site}/node/{id}");
     params
@@ -57,7 +58,8 @@ async fn announce(cluster: &Cluster, new: &Identity) -> String {
 
 /// The reason for which the cluster refuses to announce a key.
 async fn refusal(cluster: &Cluster, key: &Identity) -> String {
-    let (operator, pem) = (cluster.operator_of(1).await, String::from_utf8(key.cert.clone()));
+    let operator = cluster.operator_of(1).await;
+    let pem = String::from_utf8(key.cert.clone());
     let refused = operator.cluster().change_node_key(pem.unwrap()).await;
     refused.err().expect("the key is refused").reason.to_string()
 }
@@ -111,7 +113,8 @@ async fn a_follower_and_the_leader_change_their_keys_under_writes() {
     let changing = [leader % 3 + 1, leader];
     let old_keys = changing.map(|id| installed(&cluster, id));
 
-    let (is_done, mut written) = (Cell::new(false), MESSAGES);
+    let is_done = Cell::new(false);
+    let mut written = MESSAGES;
     let writes = async {
         while !is_done.get() {
             written = append_text(&client, &chat, "ada", "meanwhile").await.unwrap();
@@ -135,7 +138,8 @@ async fn a_follower_and_the_leader_change_their_keys_under_writes() {
     let verified = report(&cluster).await;
     for (id, old) in changing.into_iter().zip(old_keys) {
         assert_eq!(refusal(&cluster, &old).await, "KEY_USED");
-        let (old, new) = (with(old), with(installed(&cluster, id)));
+        let old = with(old);
+        let new = with(installed(&cluster, id));
         for other in cluster.nodes() {
             assert!(old.handshake(&peer_address(&cluster, other)).await.is_err());
             new.handshake(&peer_address(&cluster, other)).await.unwrap();
@@ -157,7 +161,8 @@ async fn while_a_member_is_down_only_its_own_key_can_change() {
     );
     assert_eq!(member(&cluster, 2).await.pending_spki_sha256, None);
 
-    let (unused, new) = (new_key(&cluster, 3).await, new_key(&cluster, 3).await);
+    let unused = new_key(&cluster, 3).await;
+    let new = new_key(&cluster, 3).await;
     announce(&cluster, &unused).await;
     let pin = announce(&cluster, &new).await;
     assert!(with(unused).handshake(&peer_address(&cluster, 2)).await.is_err());
@@ -172,7 +177,8 @@ async fn a_revoked_node_returns_with_a_configured_key_after_another_is_lost() {
     let mut cluster = start(SHORT_LEASE).await;
     cluster.until_newest_version(1).await;
     let chat = create_chat(&cluster.client(TENANT).await, "ada").await;
-    let (old, new) = (member(&cluster, 3).await.spki_sha256, new_key(&cluster, 3).await);
+    let old = member(&cluster, 3).await.spki_sha256;
+    let new = new_key(&cluster, 3).await;
     let operator = cluster.operator_of(1).await;
     let revoked = hex::decode(&old).unwrap().try_into().unwrap();
     operator.cluster().revoke_key(revoked).await.unwrap();
@@ -192,7 +198,8 @@ async fn a_revoked_node_returns_with_a_configured_key_after_another_is_lost() {
         "cluster", "remove", "2", "--lost", "--role", "operator", "--node", "1",
     ];
     cluster.cli(&remove).await;
-    let (operator, pem) = (cluster.operator_of(1).await, String::from_utf8(new.cert).unwrap());
+    let operator = cluster.operator_of(1).await;
+    let pem = String::from_utf8(new.cert).unwrap();
     operator.cluster().change_node_key(pem).await.unwrap();
     until_current(&cluster, 3, &pin).await;
     assert_intact(&cluster.client_of(3, TENANT).await, &chat).await;

@@ -39,10 +39,8 @@ async fn stage(dir: &Path, name: &str) -> String {
 async fn until_reported(dir: &Path, nodes: &str, issuer: &str, trusted: &[&str]) {
     let mut trusted = trusted.to_vec();
     trusted.sort_unstable();
-    let (start, end) = (
-        format!("{nodes}: certified by {issuer} "),
-        format!("trusting {}.", trusted.join(" and ")),
-    );
+    let start = format!("{nodes}: certified by {issuer} ");
+    let end = format!("trusting {}.", trusted.join(" and "));
     until_true(&format!("{start}{end}"), async || {
         let output = eunoe(dir, &format!("{OPERATOR} doctor")).await;
         let findings = String::from_utf8_lossy(&output.stdout);
@@ -110,7 +108,8 @@ async fn renew_and_replace(dir: &Path, ports: &[u16], appended: &Cell<u64>) {
 #[tokio::test]
 async fn the_authority_is_renewed_and_replaced_without_a_failed_append() {
     let temp = tempfile::tempdir().unwrap();
-    let (dir, ports) = (temp.path(), free_ports(31_000));
+    let dir = temp.path();
+    let ports = free_ports(31_000);
     let ports = &ports[..3];
     let at = ports.iter().zip(["de/fra/fra1", "nl/ams/ams1", "fr/par/par1"]);
     let at = Vec::from_iter(at.map(|(port, site)| format!("127.0.0.1:{port}={site}")));
@@ -130,7 +129,8 @@ async fn the_authority_is_renewed_and_replaced_without_a_failed_append() {
     let created = platform.create_conversation(input::support("t", visitor(), PURPOSE));
     let conversation = created.await.unwrap().conversation.id;
 
-    let (appended, is_done) = (Cell::new(0), Cell::new(false));
+    let appended = Cell::new(0);
+    let is_done = Cell::new(false);
     let append = async {
         while !is_done.get() {
             let message = input::text_message(&conversation, visitor(), PURPOSE, "Hallo");

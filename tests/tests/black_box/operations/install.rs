@@ -15,9 +15,7 @@ async fn three_machines_are_installed_extended_and_upgraded_as_documented() {
         .output()
         .await;
     let output = output.expect("run the script");
-    let (stdout, errors) = (
-        String::from_utf8_lossy(&output.stdout),
-        String::from_utf8_lossy(&output.stderr),
-    );
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{stdout}\n{errors}");
 }

@@ -69,7 +69,8 @@ impl KeyServers {
     }
 
     fn launch(&mut self, server: usize, standby_reads: bool) {
-        let (port, data) = (free_port(), self.path(&format!("server-{server}")));
+        let port = free_port();
+        let data = self.path(&format!("server-{server}"));
         fs::create_dir(&data).unwrap();
         let address = format!("http://127.0.0.1:{port}");
         let config = json!({

@@ -248,7 +248,8 @@ async fn a_node_that_lost_its_log_does_not_start() {
     let mut cluster = Cluster::start().await;
     let id = create(&cluster).await;
     cluster.kill(2).await;
-    let (log, aside) = (cluster.data_dir(2).join("log"), cluster.data_dir(2).join("aside"));
+    let log = cluster.data_dir(2).join("log");
+    let aside = cluster.data_dir(2).join("aside");
     fs::rename(&log, &aside).unwrap();
     // An empty directory, as after an operator deletes the files to free space, then a missing one, as
     // without its volume.

@@ -151,7 +151,8 @@ async fn a_node_starts_before_its_authority_and_the_issuers_keys_are_written() {
     })
     .await;
     cluster.kill(1).await;
-    let (ca, away) = (cluster.dir().join("tls/ca.pem"), cluster.dir().join("away"));
+    let ca = cluster.dir().join("tls/ca.pem");
+    let away = cluster.dir().join("away");
     fs::rename(&ca, &away).unwrap();
     fs::remove_file(cluster.dir().join("oidc/jwks.json")).unwrap();
     let served = || cluster.log(1).matches("the node serves").count();

@@ -77,7 +77,8 @@ fn counts(usage: &Value) -> Value {
 async fn a_quota_refuses_one_tenants_new_data_until_it_erases_some() {
     let cluster = start(URGENT_REKEYS_ONLY).await;
     until_upgraded(&cluster).await;
-    let (shop, noisy) = (shop(&cluster, "shop").await, Tenant::new(&cluster, "noisy"));
+    let shop = shop(&cluster, "shop").await;
+    let noisy = Tenant::new(&cluster, "noisy");
     assert_eq!(shop.run("tenant usage --last").await["measured"], Value::Null);
     assert_eq!(counts(&shop.run("tenant usage").await), json!([2, 1, null]));
     shop.assert_refused("tenant quota none --role platform", "ROLE")

@@ -75,10 +75,8 @@ impl<'a> Machines<'a> {
         }
         for id in 1..=5 {
             install(dir, id).await;
-            let (file, backup) = (
-                dir.join(format!("etc-{id}/eunoed.toml")),
-                to_directory(&dir.join("sets")),
-            );
+            let file = dir.join(format!("etc-{id}/eunoed.toml"));
+            let backup = to_directory(&dir.join("sets"));
             let config = fs::read_to_string(&file).unwrap();
             fs::write(
                 file,
@@ -242,8 +240,10 @@ impl<'a> Machines<'a> {
         until_succeeds(self.dir, &format!("{OPERATOR} cluster backup")).await;
         assert_eq!(self.next("systemctl"), "disable --now eunoed");
         self.kill(&[1, 2, 3]).await;
-        let (line, new) = (self.next("eunoe "), Vec::from_iter(6..6 + count));
-        let (start, end) = (line.find("10.").unwrap(), line.find(" --like").unwrap());
+        let line = self.next("eunoe ");
+        let new = Vec::from_iter(6..6 + count);
+        let start = line.find("10.").unwrap();
+        let end = line.find(" --like").unwrap();
         let line = line.replace(&line[start..end], &self.locations(5, new.len()));
         let line = line.replace("old.toml", "etc-1/eunoed.toml");
         let planned = succeeds(self.dir, &line).await;

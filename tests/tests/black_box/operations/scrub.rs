@@ -36,10 +36,8 @@ async fn a_restarted_node_resumes_its_scrub() {
     fs::write(&file, [0, 0, 0, 1, 0x16, 0, 0, 0, 0, 0, 0, 0]).unwrap();
     cluster.restart(&[1]).await;
     until_true("the pass ends", async || {
-        let (name, families) = (
-            "eunoe_scrub_passes_total",
-            exposition::parse(&cluster.metrics(1).await).unwrap(),
-        );
+        let name = "eunoe_scrub_passes_total";
+        let families = exposition::parse(&cluster.metrics(1).await).unwrap();
         families
             .get(name)
             .is_some_and(|family| family.sum(name, &[("group", "1")]) > 0.0)

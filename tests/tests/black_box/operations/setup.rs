@@ -113,7 +113,8 @@ async fn change_key(dir: &Path, id: u64) {
 #[tokio::test]
 async fn the_files_run_a_cluster_that_is_renewed_and_extended() {
     let temp = tempfile::tempdir().unwrap();
-    let (dir, ports) = (temp.path(), free_ports(30_000));
+    let dir = temp.path();
+    let ports = free_ports(30_000);
     let sites = ["de/fra/fra1", "nl/ams/ams1", "fr/par/par1", "de/ber/ber1"];
     let at: Vec<String> = ports
         .iter()

@@ -55,10 +55,8 @@ async fn traces_cross_nodes_and_metrics_are_as_documented() {
     let file = file.to_str().unwrap();
     let imported = cluster.cli(&["import", file, "--tenant", TENANT]).await.remove(0);
     let conversation = conversation(&cluster.client(TENANT).await).await;
-    let (unsampled, mut appended) = (
-        "ffffffffffffffffffffffffffffff01",
-        imported["messages"].as_f64().unwrap(),
-    );
+    let unsampled = "ffffffffffffffffffffffffffffff01";
+    let mut appended = imported["messages"].as_f64().unwrap();
     for node in cluster.nodes() {
         append(&in_trace(&cluster, node, unsampled, "00").await, &conversation).await;
         append(
@@ -111,7 +109,8 @@ async fn assert_trace_is_complete(collector: &Collector, node: u64) -> bool {
     let find = |spans: &[SentSpan], name: &str| spans.iter().find(|sent| sent.span.name == name).cloned();
     let (spans, call, propose) = until("the spans of an append arrive", async || {
         let spans = collector.trace(&id);
-        let (call, propose) = (find(&spans, APPEND)?, find(&spans, "eunoe.propose")?);
+        let call = find(&spans, APPEND)?;
+        let propose = find(&spans, "eunoe.propose")?;
         Some((spans, call, propose))
     })
     .await;
@@ -269,7 +268,11 @@ async fn assert_all_metrics_arrive(collector: &Collector, documented: &[Document
 
 async fn assert_prometheus_metrics(cluster: &Cluster, appended: f64) {
     let documented = documented();
-    let (mut leaders, mut messages, mut calls, mut refusals, mut barriers) = (0.0, 0.0, 0.0, 0.0, 0.0);
+    let mut leaders = 0.0;
+    let mut messages = 0.0;
+    let mut calls = 0.0;
+    let mut refusals = 0.0;
+    let mut barriers = 0.0;
     for node in cluster.nodes() {
         let families = exposition::parse(&cluster.metrics(node).await).unwrap();
         for (name, family) in families.iter().filter(|(name, _)| *name != "target_info") {

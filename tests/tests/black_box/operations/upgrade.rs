@@ -37,10 +37,8 @@ async fn rolling_upgrade_under_load_enables_the_new_cluster_version() {
     })
     .await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
     let erased = erase(&client, subject("anna", true)).await;
     // Commands that replicas of the new release must still be able to apply.
     let other = erase(&client, subject("bert", false)).await;

@@ -38,7 +38,8 @@ const PACE: u64 = 200;
 #[ignore = "for make test-all"]
 async fn a_cluster_with_vaults_of_all_kinds_destroys_starts_cold_and_survives_the_loss_of_one() {
     let temp_dir = tempfile::tempdir().unwrap();
-    let (token, mut server) = (Token::new(temp_dir.path().to_owned()), OpenBao::start());
+    let token = Token::new(temp_dir.path().to_owned());
+    let mut server = OpenBao::start();
     let mut cluster = Cluster::start_with(Setup {
         arguments: URGENT_REKEYS_ONLY,
         tables_of: BTreeMap::from([(TOKEN, token_config(&token)), (SERVER, server_config(&server))]),
@@ -58,10 +59,8 @@ async fn a_cluster_with_vaults_of_all_kinds_destroys_starts_cold_and_survives_th
     assert!(cluster.log(SERVER).contains("vault.retention_days is not set"));
 
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
     let erasure = erase(&client, subject("anna", true)).await;
     until_full_grade(&client, &erasure.id).await;
     assert_eq!(
@@ -105,7 +104,8 @@ async fn a_cluster_with_vaults_of_all_kinds_destroys_starts_cold_and_survives_th
 /// share that decrypts it.
 async fn survive_an_absence(token_node: u64, server_node: u64) {
     let temp_dir = tempfile::tempdir().unwrap();
-    let (token, server) = (Token::new(temp_dir.path().to_owned()), OpenBao::start());
+    let token = Token::new(temp_dir.path().to_owned());
+    let server = OpenBao::start();
     server.request("PUT", "sys/policies/acl/node", &policy_for_all_nodes());
     let mut cluster = Cluster::start_with(Setup {
         arguments: SHORT_LEASE,

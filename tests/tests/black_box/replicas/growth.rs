@@ -10,7 +10,8 @@ use crate::load::Load;
 
 /// Whether these nodes have three replicas of every group between them, and differ by at most one.
 fn is_even(groups: &[Group], nodes: &[u64]) -> bool {
-    let (loads, total) = (loads(groups, nodes), 3 * groups.len());
+    let loads = loads(groups, nodes);
+    let total = 3 * groups.len();
     let fair = total / nodes.len()..=total.div_ceil(nodes.len());
     loads.iter().sum::<usize>() == total && loads.iter().all(|load| fair.contains(load))
 }

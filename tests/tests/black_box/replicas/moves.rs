@@ -99,7 +99,8 @@ async fn a_move_resumes_after_a_crash_at_each_step() {
     .await;
     let load = Load::start(&cluster.client(TENANT).await).await;
     load.progress().limit_rate(100);
-    let (mut from, mut to) = (1, 4);
+    let mut from = 1;
+    let mut to = 4;
     for step in [
         "replica-started",
         "learner-added",

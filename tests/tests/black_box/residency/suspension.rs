@@ -103,12 +103,11 @@ async fn r5_suspended_leader_gets_nothing_and_two_suspensions_stop_the_cluster()
     assert_eq!(refused.reason, "ASK_ANOTHER_NODE", "{refused}");
 
     // The others continue, and the suspended node receives none of their writes.
-    let (applied_before, before) = (applied(&cluster, moved).await, applied(&cluster, left[0]).await);
+    let applied_before = applied(&cluster, moved).await;
+    let before = applied(&cluster, left[0]).await;
     let other_client = cluster.client_of(left[0], TENANT).await;
-    let (bert, carl) = (
-        create_chat(&other_client, "bert").await,
-        create_chat(&other_client, "carl").await,
-    );
+    let bert = create_chat(&other_client, "bert").await;
+    let carl = create_chat(&other_client, "carl").await;
     assert!(applied(&cluster, left[0]).await > before);
     assert_eq!(
         applied(&cluster, moved).await,

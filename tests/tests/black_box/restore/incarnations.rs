@@ -20,7 +20,8 @@ struct ReceiptFiles {
 impl ReceiptFiles {
     async fn get(world: &World, from: &[&str], erasure: &str, name: &str) -> Self {
         let file = |kind| world.temp_dir.path().join(format!("{name}.{kind}"));
-        let (policy, receipt) = (file("policy"), file("eunoe-receipt"));
+        let policy = file("policy");
+        let receipt = file("eunoe-receipt");
         for command in [
             ["audit", "policy", "-o", path(&policy)].as_slice(),
             &["erasure", "receipt", erasure, "-o", path(&receipt)],
@@ -32,7 +33,8 @@ impl ReceiptFiles {
 
     /// Runs `eunoe verify receipt --purged` and returns its exit code and output.
     async fn verify(&self, world: &World) -> (Option<i32>, String) {
-        let (receipt, policy) = (path(&self.receipt), path(&self.policy));
+        let receipt = path(&self.receipt);
+        let policy = path(&self.policy);
         let verify = ["verify", "receipt", receipt, "--policy", policy, "--purged"];
         offline(&world.cluster, &verify).await
     }

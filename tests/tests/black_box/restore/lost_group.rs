@@ -61,11 +61,9 @@ async fn chat_in(client: &Client, group: u32, name: &str) -> (String, String) {
 async fn a_backup_that_is_further_than_the_last_replica_is_used_and_purged_again() {
     let mut world = five_nodes().await;
     let client = world.client().await;
-    let (healthy, (chat, anna), (gone, bert)) = (
-        chat_in(&client, 1, "carl").await,
-        chat_in(&client, 2, "anna").await,
-        chat_in(&client, 2, "bert").await,
-    );
+    let healthy = chat_in(&client, 1, "carl").await;
+    let (chat, anna) = chat_in(&client, 2, "anna").await;
+    let (gone, bert) = chat_in(&client, 2, "bert").await;
     assert_eq!(
         operate(&world.cluster, "recover-group 2 --accept-data-loss").await["stage"],
         "HAS_QUORUM"
@@ -140,7 +138,8 @@ async fn a_backup_that_is_further_than_the_last_replica_is_used_and_purged_again
 #[ignore = "for make test-all"]
 async fn a_chosen_backup_ends_open_tails_and_its_erasures_are_purged_again() {
     let world = five_nodes().await;
-    let (cluster, client) = (&world.cluster, world.client().await);
+    let cluster = &world.cluster;
+    let client = world.client().await;
     let ((chat, _), (gone, bert)) = (
         chat_in(&client, 2, "anna").await,
         chat_in(&client, 2, "bert").await,

@@ -114,10 +114,8 @@ async fn position(client: &Client, conversation: &str) -> String {
 async fn e6_backup_from_before_an_erasure_restores_all_but_the_erased_person() {
     let world = World::start(&[]).await;
     let client = world.client().await;
-    let (anna, bert) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
     let backup = world.operate(&["backup"]).await;
     let kinds: Vec<_> = backup["sets"]
         .as_array()
@@ -190,7 +188,8 @@ impl Auditor {
     }
 
     async fn fetch(&self, world: &World, from: &[&str], copy: &str, policy: &str) {
-        let (copy, policy) = (self.file(copy), self.file(policy));
+        let copy = self.file(copy);
+        let policy = self.file(policy);
         for command in [
             ["audit", "fetch", &copy].as_slice(),
             &["audit", "policy", "-o", &policy],
@@ -200,7 +199,9 @@ impl Auditor {
     }
 
     async fn watch(&self, world: &World, copy: &str, policy: &str, more: &[&str]) -> (Option<i32>, String) {
-        let (copy, policy, monitor_state) = (self.file(copy), self.file(policy), self.file("memory"));
+        let copy = self.file(copy);
+        let policy = self.file(policy);
+        let monitor_state = self.file("memory");
         let watch = [
             "audit",
             "monitor",
@@ -312,7 +313,8 @@ fn count_in_logs(cluster: &Cluster, what: &str) -> usize {
 #[ignore = "for make test-all"]
 async fn no_share_is_destroyed_before_the_key_trees_that_follow_are_exported() {
     let world = World::start(&[]).await;
-    let (client, sets) = (world.client().await, world.sets());
+    let client = world.client().await;
+    let sets = world.sets();
     let anna = create_chat(&client, "anna").await;
     until_true("the first key trees are exported", async || {
         world.operate(&["backups"]).await["survival"]["exported_epoch"].is_u64()

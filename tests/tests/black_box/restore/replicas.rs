@@ -42,7 +42,8 @@ async fn four_nodes(separate: bool) -> World {
 
 /// Creates conversations until each eighth of the shards has one.
 pub(super) async fn chats_in_all_groups(client: &Client) -> Vec<String> {
-    let (mut chats, mut eighths) = (Vec::new(), std::collections::BTreeSet::new());
+    let mut chats = Vec::new();
+    let mut eighths = std::collections::BTreeSet::new();
     while eighths.len() < 8 {
         let chat = create_chat(client, &format!("person-{}", chats.len())).await;
         eighths.insert(u8::from_str_radix(&chat[..2], 16).unwrap() / 32);
@@ -54,7 +55,8 @@ pub(super) async fn chats_in_all_groups(client: &Client) -> Vec<String> {
 /// Stops the cluster, and restores it into a new node 5.
 async fn restore(world: &World, arguments: &[&str]) -> NewNode {
     world.cluster.stop().await;
-    let (new, mut holders) = (NewNode::configure(&world.cluster, 5, &[]), Vec::new());
+    let new = NewNode::configure(&world.cluster, 5, &[]);
+    let mut holders = Vec::new();
     for node in world.cluster.nodes() {
         holders.push(HandOverProcess::start(&world.cluster, node, &new).await);
     }
@@ -111,10 +113,8 @@ async fn assert_refuses_while_unloaded(world: &World, node: &NewNode, chat: &str
         assert_eq!(refused["reason"], "RESTORE_IN_PROGRESS");
     }
 
-    let (cluster, operator) = (
-        &world.cluster,
-        node.client(&world.cluster, "operator", TENANT).await,
-    );
+    let cluster = &world.cluster;
+    let operator = node.client(&world.cluster, "operator", TENANT).await;
     let early = node.client(cluster, "platform", TENANT).await;
     let refused = append_text(&early, chat, "person-1", "too early")
         .await
@@ -140,7 +140,8 @@ fn groups_on(node: &NewNode) -> usize {
 #[ignore = "for make test-all"]
 async fn a_backup_restores_onto_six_nodes_of_which_none_holds_all_of_it() {
     let world = four_nodes(false).await;
-    let (cluster, client) = (&world.cluster, world.client().await);
+    let cluster = &world.cluster;
+    let client = world.client().await;
     let chats = chats_in_all_groups(&client).await;
     operate(cluster, "split-groups 6").await;
     until_settled(cluster, |_| true).await;
@@ -203,7 +204,8 @@ async fn a_backup_restores_onto_six_nodes_of_which_none_holds_all_of_it() {
 #[ignore = "for make test-all"]
 async fn a_lost_node_is_removed_before_it_loads_its_group_and_another_loads_that() {
     let world = four_nodes(false).await;
-    let (cluster, chats) = (&world.cluster, chats_in_all_groups(&world.client().await).await);
+    let cluster = &world.cluster;
+    let chats = chats_in_all_groups(&world.client().await).await;
     world.operate(&["backup"]).await;
     let mut nodes = vec![restore(&world, &["--spread"]).await];
     nodes[0].start();

@@ -49,10 +49,11 @@ impl World {
 
     /// Waits until everything that is acknowledged can be restored. Returns the time up to which that is stated.
     async fn until_saved(&self) -> u64 {
-        let (mark, saved) = (now_ms(), async || {
+        let mark = now_ms();
+        let saved = async || {
             let listed = self.operate(&["backups"]).await;
             listed["survival"]["data_saved_ms"].as_u64().unwrap_or_default()
-        });
+        };
         until_true("a scheduled backup has everything", async || saved().await > mark).await;
         saved().await
     }
@@ -84,7 +85,8 @@ impl World {
                 fs::remove_dir_all(self.cluster.data_dir(node).join(dir)).unwrap();
             }
         }
-        let (new, mut holders) = (NewNode::configure(&self.cluster, 9, &[]), Vec::new());
+        let new = NewNode::configure(&self.cluster, 9, &[]);
+        let mut holders = Vec::new();
         for node in [1, 3] {
             holders.push(HandOverProcess::start(&self.cluster, node, &new).await);
         }
@@ -108,10 +110,8 @@ async fn write(client: &Client, chats: &[String], acknowledged: &mut Vec<(u64, u
 
 async fn assert_survives_a_disaster(mut world: World) {
     let client = world.client().await;
-    let (chats, anna) = (
-        chats_in_all_groups(&client).await,
-        create_chat(&client, "anna").await,
-    );
+    let chats = chats_in_all_groups(&client).await;
+    let anna = create_chat(&client, "anna").await;
     let mut acknowledged = Vec::new();
     let events = async {
         world.until_saved().await;
@@ -210,10 +210,8 @@ async fn assert_uploads_only_changes(world: &World, client: &Client) {
 async fn a_restore_to_a_time_has_the_data_of_then_and_the_erasures_of_now() {
     let world = World::scheduled(3).await;
     let client = world.client().await;
-    let (anna, bert) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
     world.until_saved().await;
     Box::pin(assert_uploads_only_changes(&world, &client)).await;
     append_text(&client, &bert, "bert", "in time").await.unwrap();

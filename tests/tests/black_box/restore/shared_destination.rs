@@ -40,7 +40,8 @@ async fn back_up(world: &World) -> String {
 async fn two_realms_share_a_destination_and_a_damaged_set_is_never_skipped_silently() {
     let world = start().await;
     let anna = create_chat(&world.client().await, "anna").await;
-    let (older, newer) = (back_up(&world).await, back_up(&world).await);
+    let older = back_up(&world).await;
+    let newer = back_up(&world).await;
     let data = world.sets().join("data");
     fs::write(data.join(&newer).join("MANIFEST"), "truncated").unwrap();
     let refused = world.operate_refused(&["drill", "restore"]).await;
@@ -87,7 +88,8 @@ async fn two_realms_share_a_destination_and_a_damaged_set_is_never_skipped_silen
 #[tokio::test(flavor = "multi_thread")]
 async fn a_directory_that_has_vanished_gets_no_export() {
     let world = start().await;
-    let (client, sets) = (world.client().await, world.sets());
+    let client = world.client().await;
+    let sets = world.sets();
     create_chat(&client, "anna").await;
     back_up(&world).await;
     fs::rename(&sets, sets.with_extension("away")).unwrap();
@@ -121,7 +123,8 @@ async fn a_directory_that_has_vanished_gets_no_export() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_volume_that_returns_with_outdated_key_trees_gets_the_current_ones() {
     let mut world = start().await;
-    let (client, sets) = (world.client().await, world.sets());
+    let client = world.client().await;
+    let sets = world.sets();
     create_chat(&client, "anna").await;
     back_up(&world).await;
     copy_dir(&sets, &sets.with_extension("away"));

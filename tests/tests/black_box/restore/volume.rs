@@ -53,7 +53,8 @@ async fn fill(client: &Client, conversation: u64, messages: u64) -> String {
 /// Compares every message and returns the total size of their texts in bytes.
 async fn compare(client: &Client, conversation: u64, id: &str, messages: u64) -> u64 {
     let mut pages = client.list_messages(MessageQuery::all(input::by_id(id), PURPOSE));
-    let (mut number, mut bytes) = (0, 0);
+    let mut number = 0;
+    let mut bytes = 0;
     while let Some(page) = pages.next_page().await.unwrap() {
         for message in page.messages {
             assert_eq!(message.seq, number + 1);
@@ -77,7 +78,8 @@ async fn compare(client: &Client, conversation: u64, id: &str, messages: u64) ->
 async fn every_byte_of_every_message_is_restored() {
     let world = World::start(&[]).await;
     let client = world.client().await;
-    let (messages, started) = (message_count().div_ceil(CONVERSATIONS), Instant::now());
+    let messages = message_count().div_ceil(CONVERSATIONS);
+    let started = Instant::now();
     let mut ids = Vec::new();
     for conversation in 0..CONVERSATIONS {
         ids.push(fill(&client, conversation, messages).await);
@@ -88,10 +90,8 @@ async fn every_byte_of_every_message_is_restored() {
     world.cluster.stop().await;
 
     let mut new = NewNode::configure(&world.cluster, 4, &[]);
-    let (second, third) = (
-        HandOverProcess::start(&world.cluster, 2, &new).await,
-        HandOverProcess::start(&world.cluster, 3, &new).await,
-    );
+    let second = HandOverProcess::start(&world.cluster, 2, &new).await;
+    let third = HandOverProcess::start(&world.cluster, 3, &new).await;
     let started = Instant::now();
     new.restore(&[]).await.unwrap();
     let restored = started.elapsed();

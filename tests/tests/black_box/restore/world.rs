@@ -343,7 +343,8 @@ impl Gate {
     /// Forwards connections from `address` to `behind` for the rest of the test.
     async fn listen(&self, address: &str, behind: &str) {
         let listener = tokio::net::TcpListener::bind(address).await.unwrap();
-        let (gate, behind) = (self.clone(), behind.to_owned());
+        let gate = self.clone();
+        let behind = behind.to_owned();
         tokio::spawn(async move {
             while let Ok((caller, _)) = listener.accept().await {
                 let Ok(upstream) = TcpStream::connect(&behind).await else {
@@ -355,7 +356,8 @@ impl Gate {
     }
 
     async fn pass(self, caller: TcpStream, upstream: TcpStream) {
-        let ((mut from, mut back), (mut responses, mut to)) = (caller.into_split(), upstream.into_split());
+        let (mut from, mut back) = caller.into_split();
+        let (mut responses, mut to) = upstream.into_split();
         let relay = tokio::spawn(async move { tokio::io::copy(&mut responses, &mut back).await });
         let mut bytes = vec![0; 16 << 10];
         while let Ok(read @ 1..) = from.read(&mut bytes).await {

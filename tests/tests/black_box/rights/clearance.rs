@@ -63,7 +63,8 @@ async fn fill<'a>(cluster: &'a Cluster, obstacle: &'static str) -> Filled<'a> {
             ))
             .await;
     }
-    let (client, mut people) = (cluster.client(obstacle).await, Vec::new());
+    let client = cluster.client(obstacle).await;
+    let mut people = Vec::new();
     for (name, ..) in TABLE {
         let request = GetHandlesRequest {
             subject: name.into(),

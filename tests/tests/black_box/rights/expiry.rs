@@ -67,7 +67,8 @@ async fn only_what_is_unused_and_not_held_expires() {
     })
     .await;
     until_upgraded(&cluster).await;
-    let (off, on) = (Tenant::new(&cluster, "off"), Tenant::new(&cluster, "on"));
+    let off = Tenant::new(&cluster, "off");
+    let on = Tenant::new(&cluster, "on");
     fill(&off, "").await;
     fill(&on, EXPIRY).await;
     for (tenant, severities) in [(&off, vec!["WARNING"; 3]), (&on, vec!["OK"])] {

@@ -39,7 +39,8 @@ async fn restoring_older_data_brings_back_no_value_that_was_removed_or_overwritt
     }
     let data = back_up(&cluster).await;
 
-    let (reference, label) = (marker(Value::ExternalRef), marker(Value::Label));
+    let reference = marker(Value::ExternalRef);
+    let label = marker(Value::Label);
     let chat = format!("--ref {reference} --purpose marketing");
     for (shop, new) in shops.iter().zip(["", "new"]) {
         for seq in 1..=7 {

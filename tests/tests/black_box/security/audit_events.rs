@@ -194,14 +194,13 @@ async fn every_method_leaves_its_events_and_no_marker() {
     let services = pool.services().filter(|it| it.package_name() != "eunoe.peer.v1");
     let mut methods = Vec::from_iter(services.flat_map(|service| Vec::from_iter(service.methods())));
     methods.sort_by_key(|method| ["Seal", "Unseal"].iter().position(|name| *name == method.name()));
-    let (mut wanted, mut routine) = (Vec::new(), BTreeSet::new());
+    let mut wanted = Vec::new();
+    let mut routine = BTreeSet::new();
     node.call(&methods[0], "platform", "us").await;
     wanted.push(json!({"event.reason": "TRANSFER", "client.geo.country_iso_code": "US"}));
     for method in &methods {
-        let (name, is_recipients) = (
-            method.name(),
-            method.parent_service().name() == "RecipientService",
-        );
+        let name = method.name();
+        let is_recipients = method.parent_service().name() == "RecipientService";
         let refused = if is_recipients { "agent" } else { "recipient" };
         let message = node.call(method, refused, "de").await;
         if name == "DescribeCaller" {

@@ -346,11 +346,9 @@ fn assert_telemetry_is_clean(
     conversation: &str,
 ) {
     let id = hex::decode(conversation).unwrap();
-    let (strings, keys, ids) = (
-        Needles::new(strings),
-        Needles::new(keys),
-        Needles::new(&[id.as_slice()]),
-    );
+    let strings = Needles::new(strings);
+    let keys = Needles::new(keys);
+    let ids = Needles::new(&[id.as_slice()]);
     let names = Needles::new(&["ChatService/AppendMessage"]);
     let find = |needles: &Needles, telemetry: &[u8]| needles.find_in(Path::new("telemetry"), telemetry);
     eprintln!("searching {} bytes of traces and metrics", telemetry.len());

@@ -55,7 +55,8 @@ async fn create_with_reference(client: &Client, name: &str, reference: &str) -> 
 }
 
 async fn populate(cluster: &Cluster) -> World {
-    let (client, leaving) = (cluster.client(TENANT).await, cluster.client(LEAVING).await);
+    let client = cluster.client(TENANT).await;
+    let leaving = cluster.client(LEAVING).await;
     let mut by_page = BTreeMap::new();
     let mut person = None;
     for number in 0..PEOPLE_MAX {
@@ -101,10 +102,8 @@ async fn erase_them(cluster: &Cluster, world: &World) {
         urgent: true,
         ..RequestErasureRequest::default()
     };
-    let (first, second) = (
-        connect(cluster.context("dpo", LEAVING, None)).await,
-        cluster.client(LEAVING).await,
-    );
+    let first = connect(cluster.context("dpo", LEAVING, None)).await;
+    let second = cluster.client(LEAVING).await;
     first.erasures().request(tenant.clone()).await.unwrap();
     let erasures = [
         (&client, erase(&client, person).await),
@@ -223,10 +222,8 @@ async fn no_file_of_any_node_leads_from_the_current_root_to_an_erased_key() {
     }
 
     for node in cluster.nodes() {
-        let (node_client, other) = (
-            cluster.client_of(node, TENANT).await,
-            cluster.client_of(node, "other").await,
-        );
+        let node_client = cluster.client_of(node, TENANT).await;
+        let other = cluster.client_of(node, "other").await;
         assert_intact(&node_client, &world.kept[0]).await;
         for id in &world.kept[1..] {
             assert_intact(&other, id).await;

@@ -110,7 +110,8 @@ async fn requester_is_erased_with_the_key_and_the_ticket_still_gives_access() {
         ..RequestErasureRequest::default()
     };
     let requested = anna.erasures().request(request).await.unwrap();
-    let (id, ticket) = (requested.erasure.id, requested.ticket.unwrap());
+    let id = requested.erasure.id;
+    let ticket = requested.ticket.unwrap();
     let mine = || anna.erasures().with_ticket(ticket.clone());
     let waited = mine().wait_for(&id, ErasureState::Destroyed, WAIT_TIMEOUT).await;
     assert!(matches!(waited, Ok(Waited::Reached(_))));

@@ -9,7 +9,8 @@ use crate::residency::report::authority;
 
 /// Returns a certificate and its key.
 fn issue(issuer: &Issuer<'_, KeyPair>, realm: &str, usage: ExtendedKeyUsagePurpose) -> [String; 2] {
-    let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+    let mut params = CertificateParams::default();
+    let key = KeyPair::generate().unwrap();
     let uri = format!("spiffe://{realm}/tenant/{TENANT}/role/platform");
     params.subject_alt_names = vec![SanType::URI(uri.try_into().unwrap())];
     params.extended_key_usages = vec![usage];
@@ -44,12 +45,14 @@ async fn reason_for(cluster: &Cluster, files: [String; 2]) -> String {
 async fn a_refused_certificate_is_named_logged_and_counted() {
     let cluster = start(SHORT_LEASE).await;
     cluster.until_newest_version(1).await;
-    let (ours, realm) = (authority(&cluster), cluster.status_of(1).await.realm);
+    let ours = authority(&cluster);
+    let realm = cluster.status_of(1).await.realm;
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let other = Issuer::new(params, KeyPair::generate().unwrap());
     let client = |issuer, realm: &str| issue(issuer, realm, ExtendedKeyUsagePurpose::ClientAuth);
-    let (stolen, file) = (client(&ours, &realm), cluster.dir().join("stolen.pem"));
+    let stolen = client(&ours, &realm);
+    let file = cluster.dir().join("stolen.pem");
     std::fs::write(&file, &stolen[0]).unwrap();
     cluster
         .cli(&["cluster", "revoke", "--certificate", file.to_str().unwrap()])

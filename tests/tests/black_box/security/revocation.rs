@@ -132,7 +132,8 @@ async fn revoke_a_client(cluster: &Cluster, chat: &str) -> Caller {
     );
     context.server_name = any.server_name;
     let client = connect(context).await;
-    let (tail, reissued) = (open_tail(&client, chat).await, with(certify(cluster, &key).await));
+    let tail = open_tail(&client, chat).await;
+    let reissued = with(certify(cluster, &key).await);
     call(&reissued, &address(cluster, 1)).await.unwrap();
 
     let mut revoked = cluster
@@ -212,10 +213,8 @@ async fn a_revoked_key_or_token_loses_its_tail_and_reaches_no_node() {
     let mut cluster = start(SHORT_LEASE).await;
     cluster.until_newest_version(1).await;
     let chat = create_chat(&cluster.client(TENANT).await, VISITOR).await;
-    let (platform, bystander) = (
-        installed(&cluster, "platform"),
-        bearer(&token(&cluster, "bert").await),
-    );
+    let platform = installed(&cluster, "platform");
+    let bystander = bearer(&token(&cluster, "bert").await);
     let key = revoke_a_client(&cluster, &chat).await;
     let (old, new) = revoke_a_subject(&cluster, &chat).await;
     assert_on_every_node(&cluster, &[&key, &old], &[&platform, &new, &bystander]).await;
@@ -270,7 +269,8 @@ async fn revoke_while_a_node_is_down(cluster: &mut Cluster) {
 
 /// Restarts a node with a file of revoked keys, and adds a key to the file while it runs.
 async fn revoke_in_a_file(cluster: &Cluster, node: u64) {
-    let (caller, file) = (installed(cluster, "auditor"), cluster.dir().join("revoked"));
+    let caller = installed(cluster, "auditor");
+    let file = cluster.dir().join("revoked");
     let key = KeyPair::from_pem(&fs::read_to_string(tls_file(cluster, "auditor.key")).unwrap()).unwrap();
     fs::write(&file, "# none yet\n").unwrap();
     cluster.terminate(node).await;
@@ -312,13 +312,15 @@ async fn a_revoked_leader_leads_no_group_and_is_removed_as_lost() {
     })
     .await;
     let leader = status.groups[0].leader.unwrap();
-    let (other, name) = (leader % 3 + 1, format!("node-{leader}"));
+    let other = leader % 3 + 1;
+    let name = format!("node-{leader}");
     let request = RevokeKeyRequest {
         key_sha256: hex::decode(&status.nodes[leader as usize - 1].spki_sha256)
             .unwrap()
             .into(),
     };
-    let (operator, own) = (installed(&cluster, "operator"), address(&cluster, leader));
+    let operator = installed(&cluster, "operator");
+    let own = address(&cluster, leader);
     until_true("the node leaves its own revocation to another", async || {
         let refused = operator
             .call(&own, REVOKE_KEY, request.encode_to_vec())
@@ -360,7 +362,8 @@ async fn a_revoked_leader_leads_no_group_and_is_removed_as_lost() {
         MESSAGES + 1
     );
 
-    let (id, endpoint) = (leader.to_string(), address(&cluster, other).endpoint);
+    let id = leader.to_string();
+    let endpoint = address(&cluster, other).endpoint;
     let remove = ["cluster", "remove", &id, "--lost", "--allow-no-fault-tolerance"];
     cluster
         .cli(&[&remove[..], &["--role", "operator", "--endpoint", &endpoint]].concat())

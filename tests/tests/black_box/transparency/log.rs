@@ -75,7 +75,8 @@ async fn all_nodes_serve_the_same_log_and_it_verifies_offline() {
         );
     }
     cluster.stop().await;
-    let (entries, dir) = (dirs[0].join("tile/entries/000"), &dirs[0]);
+    let entries = dirs[0].join("tile/entries/000");
+    let dir = &dirs[0];
     let mut bytes = fs::read(&entries).unwrap();
     let at = bytes.len() / 2;
     bytes[at] ^= 1;

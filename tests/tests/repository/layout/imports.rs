@@ -88,7 +88,8 @@ impl Module {
             if let Some((inside, ..)) = cursor.any_group() {
                 self.scan(inside);
             }
-            let (mut path, mut segment) = (Vec::new(), cursor.ident());
+            let mut path = Vec::new();
+            let mut segment = cursor.ident();
             cursor = next;
             while let Some((name, after)) = segment {
                 path.push(name.to_string());
@@ -138,7 +139,8 @@ impl Tree {
 
     /// A name can have several targets, such as a module and a function.
     fn look_up(&self, index: usize, name: &str, active: &mut Vec<(usize, String)>) -> Vec<Target> {
-        let (module, lookup) = (&self.modules[index], (index, name.to_owned()));
+        let module = &self.modules[index];
+        let lookup = (index, name.to_owned());
         let mut found = Vec::from_iter(module.children.get(name).map(|child| (*child, None)));
         found.extend(module.items.get(name).map(|item| (index, Some(item.clone()))));
         if active.contains(&lookup) {
@@ -197,7 +199,9 @@ impl Visit<'_> for Tree {
         if test_only(&node.attrs) {
             return;
         }
-        let (parent, child, name) = (self.current, self.modules.len(), node.ident.to_string());
+        let parent = self.current;
+        let child = self.modules.len();
+        let name = node.ident.to_string();
         let directory = self.module().directory.join(&name);
         let file = match (&node.content, directory.with_extension("rs")) {
             (Some(_), _) => self.module().file.clone(),

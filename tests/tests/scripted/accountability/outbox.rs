@@ -85,7 +85,8 @@ async fn each_change_reaches_its_recipients(tenant: &Tenant<'_>) {
     assert!(pull(tenant, "mailer").await.is_empty());
 
     let client = tenant.cluster.client(tenant.name).await;
-    let (mut paged, mut page_token) = (Vec::new(), String::new());
+    let mut paged = Vec::new();
+    let mut page_token = String::new();
     while paged.is_empty() || !page_token.is_empty() {
         let request = PullNotificationsRequest {
             recipient: "crm".into(),
@@ -211,7 +212,8 @@ async fn an_erasure_has_an_annex(tenant: &Tenant<'_>) {
     tenant.run("subject set anna email=anna@nord.example").await;
     tenant.run("subject link browser anna").await;
     let handle = async |name| tenant.lines(&format!("recipient handles {name}")).await[0]["handle"].clone();
-    let (anna, browser) = (handle("anna").await, handle("browser").await);
+    let anna = handle("anna").await;
+    let browser = handle("browser").await;
     let id = erase(tenant, "anna").await;
     let policy = trust(tenant).await;
     let verify = format!("verify receipt annex.receipt --policy {policy}");

@@ -56,7 +56,8 @@ fn a_malformed_page_token_is_refused_instead_of_skipping_entries() {
 async fn own_tokens_are_accepted(tenant: &Tenant<'_>, dpo: &Client) {
     tenant.consent("anna").await;
     tenant.run("consent withdraw anna --purpose marketing").await;
-    let (mut pages, mut decisions) = (dpo.consent_pages("anna", 1), 0);
+    let mut pages = dpo.consent_pages("anna", 1);
+    let mut decisions = 0;
     while let Some(page) = pages.next_page().await.unwrap() {
         decisions += page.history.len();
     }
@@ -71,7 +72,8 @@ async fn own_tokens_are_accepted(tenant: &Tenant<'_>, dpo: &Client) {
         }
     }
     for closed in [false, true] {
-        let (mut pages, mut cases) = (dpo.case_pages(closed, 1), 0);
+        let mut pages = dpo.case_pages(closed, 1);
+        let mut cases = 0;
         while let Some(page) = pages.next_page().await.unwrap() {
             cases += page.len();
         }

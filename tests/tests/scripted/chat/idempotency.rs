@@ -151,7 +151,8 @@ fn a_reused_request_id_refuses_the_later_messages_of_its_call() {
             }))
         };
         assert_eq!(append(&[("a", "yes"), ("b", "yes")]).await, [Ok(1), Ok(2)]);
-        let (reused, later) = (Err("REQUEST_ID_REUSED".into()), Err("PREDECESSOR_REFUSED".into()));
+        let reused = Err("REQUEST_ID_REUSED".into());
+        let later = Err("PREDECESSOR_REFUSED".into());
         assert_eq!(
             append(&[("b", "no"), ("c", "yes")]).await,
             [reused, later.clone()]

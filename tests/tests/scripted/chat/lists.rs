@@ -29,7 +29,8 @@ fn size_limited_page_of_conversations_resumes_exactly_where_it_ended() {
         }
         created.sort();
         let mut pages = client.list_conversations("visitor/1", PURPOSE, 1_000);
-        let (mut listed, mut count) = (Vec::new(), 0);
+        let mut listed = Vec::new();
+        let mut count = 0;
         while let Some(page) = pages.next_page().await.unwrap() {
             let bytes = prost::Message::encoded_len(&page);
             assert!(bytes <= RESPONSE_BYTES_MAX, "{bytes} bytes");

@@ -165,7 +165,8 @@ async fn assert_refused_parents(tenant: &Tenant<'_>, anna: &str, note: &str, ans
         "annotate --from visitor --name x --value x --message-id",
     ] {
         let error = async |parent: &str| tenant.error(&format!("{line} {parent} --ref t {anna}")).await;
-        let (hidden, missing) = (error(note).await, error(&"0".repeat(32)).await);
+        let hidden = error(note).await;
+        let missing = error(&"0".repeat(32)).await;
         assert_eq!((&hidden["reason"], &hidden), (&json!("NOT_FOUND"), &missing));
     }
     for (parent, reason) in [(note, "PARENT_IS_PRIVATE"), (answer, "PARENT_NESTED")] {
@@ -192,7 +193,8 @@ fn an_annotation_is_live_is_no_activity_and_works_after_closing_and_under_a_hold
         );
         let root = write(tenant, "append --from visitor --text question").await;
         tenant.chat("bert").await;
-        let (client, before) = (cluster.client(tenant.name).await, tenant.lines("inbox").await);
+        let client = cluster.client(tenant.name).await;
+        let before = tenant.lines("inbox").await;
         let mut tail = caught_up(&client, "t", "support", 1).await;
         let status = |number: u32| {
             let author = input::participant(ParticipantKind::Visitor, "anna");

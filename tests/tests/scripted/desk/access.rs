@@ -12,7 +12,8 @@ use crate::common::tenant::{Tenant, assert_ends, caught_up, next_event};
 #[test]
 fn notes_and_removals_limit_access() {
     run(async |cluster| {
-        let (notes, files) = (Tenant::new(cluster, "notes"), Tenant::new(cluster, "files"));
+        let notes = Tenant::new(cluster, "notes");
+        let files = Tenant::new(cluster, "files");
         let removal = Tenant::new(cluster, "removal");
         tokio::join!(
             Box::pin(a_visitor_gets_no_note(&notes)),
@@ -82,10 +83,8 @@ async fn a_visitor_gets_no_attachment_of_a_note(tenant: &Tenant<'_>) {
         ))
         .await;
     let id = string(&tenant.run("read --ref anna").await["attachments"][0], "id");
-    let (get, anna) = (
-        format!("attach get --ref anna {id} -o files-copy"),
-        tenant.token("subject", "anna").await,
-    );
+    let get = format!("attach get --ref anna {id} -o files-copy");
+    let anna = tenant.token("subject", "anna").await;
     tenant
         .assert_refused_everywhere(&format!("{get} {anna}"), "NOT_FOUND")
         .await;

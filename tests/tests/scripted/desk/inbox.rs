@@ -14,10 +14,8 @@ fn the_inbox_follows_activity_and_rights() {
     run(async |cluster| {
         // The first listing builds the index, so it must find conversations that are older.
         pages_are_in_the_order_of_activity(&Tenant::new(cluster, "order")).await;
-        let (unread, rights) = (
-            Tenant::new(cluster, "unread"),
-            Tenant::with_policy(cluster, "rights").await,
-        );
+        let unread = Tenant::new(cluster, "unread");
+        let rights = Tenant::with_policy(cluster, "rights").await;
         tokio::join!(
             Box::pin(markers_and_replies_reset_the_unread_count(&unread)),
             Box::pin(restrictions_and_withdrawals_hide_content(&rights)),
@@ -32,13 +30,11 @@ async fn pages_are_in_the_order_of_activity(tenant: &Tenant<'_>) {
     assert_column(tenant, "inbox", "ref", json!(["e", "d", "c", "b", "a"])).await;
     tenant.append("b", "support", "again").await;
     let client = connect(tenant.cluster.context("platform", tenant.name, None)).await;
-    let (mut request, mut pages) = (
-        ListInboxRequest {
-            page_size: 2,
-            ..Default::default()
-        },
-        Vec::new(),
-    );
+    let mut request = ListInboxRequest {
+        page_size: 2,
+        ..Default::default()
+    };
+    let mut pages = Vec::new();
     while pages.is_empty() || !request.page_token.is_empty() {
         let page = client.list_inbox(request.clone()).await.unwrap();
         let references = page

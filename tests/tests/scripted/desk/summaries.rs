@@ -43,10 +43,8 @@ fn shown(entries: &[InboxEntry]) -> Vec<(&str, u32, u64)> {
 fn no_note_reaches_a_visitors_summaries_whatever_the_callers_role() {
     run(async |cluster| {
         let tenant = &Tenant::new(cluster, "summaries");
-        let (platform, id) = (
-            cluster.client(tenant.name).await,
-            open(tenant, "anna", "question").await,
-        );
+        let platform = cluster.client(tenant.name).await;
+        let id = open(tenant, "anna", "question").await;
         let reply = async |text: &str, private: bool| {
             let mut message = input::text_message(
                 &id,
@@ -67,10 +65,8 @@ fn no_note_reaches_a_visitors_summaries_whatever_the_callers_role() {
         }
         tenant.run("conversation create --ref later --visitor anna").await;
         tenant.append("later", "support", "newer").await;
-        let (anna, ida) = (
-            tenant.client_of("subject", "anna").await,
-            tenant.client_of("agent", "ida").await,
-        );
+        let anna = tenant.client_of("subject", "anna").await;
+        let ida = tenant.client_of("agent", "ida").await;
         let before = list(&anna, "").await.unwrap();
         assert_eq!(shown(&before), [("newer", 0, 1), ("second", 2, 3)]);
         reply("secret", true).await;
@@ -103,13 +99,15 @@ fn heads_have_no_content_and_omit_what_may_not_be_read() {
         let tenant = &Tenant::with_policy(cluster, "heads").await;
         let platform = cluster.client(tenant.name).await;
         let start = platform.watch_heads("support", "").next().await.unwrap().unwrap();
-        let (anna, carl) = (tenant.chat("anna").await, tenant.chat("carl").await);
+        let anna = tenant.chat("anna").await;
+        let carl = tenant.chat("carl").await;
         tenant.chat("bert").await;
         tenant.append("anna", "support", "more").await;
         tenant.run("subject restrict bert").await;
         tenant.run("subject erase carl").await;
         let mut watch = platform.watch_heads("support", start.position);
-        let (mut heads, mut erased) = (Vec::new(), Vec::new());
+        let mut heads = Vec::new();
+        let mut erased = Vec::new();
         while heads.is_empty() || erased.is_empty() {
             let response = tokio::time::timeout(WAIT_TIMEOUT, Box::pin(watch.next()))
                 .await

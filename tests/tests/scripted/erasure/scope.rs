@@ -34,10 +34,8 @@ async fn by_token(cluster: &Cluster, tenant: &str, role: &str) -> Client {
 fn tail_is_reset_by_the_fence_of_a_person_that_a_part_is_about() {
     run(async |cluster| {
         let client = cluster.client(TENANT).await;
-        let (anna, carl) = (
-            create_chat(&client, "anna").await,
-            create_chat(&client, "carl").await,
-        );
+        let anna = create_chat(&client, "anna").await;
+        let carl = create_chat(&client, "carl").await;
         for node in cluster.nodes() {
             let node_client = cluster.client_of(node, TENANT).await;
             let bert = format!("bert-{node}");
@@ -128,10 +126,8 @@ fn tail_after_paging_reports_an_erasure_between_the_pages() {
 fn a_fenced_subject_has_no_conversations_to_list() {
     run_with(Setup::one_node(), async |cluster| {
         let client = cluster.client(TENANT).await;
-        let (anna, bert) = (
-            create_chat(&client, "anna").await,
-            create_chat(&client, "bert").await,
-        );
+        let anna = create_chat(&client, "anna").await;
+        let bert = create_chat(&client, "bert").await;
         let list = async |name: &str| {
             let mut pages = client.list_conversations(&format!("visitor/{name}"), PURPOSE, 10);
             let page = pages.next_page().await?.unwrap();
@@ -152,11 +148,10 @@ fn a_fenced_subject_has_no_conversations_to_list() {
 #[test]
 fn tenant_erasure_is_hidden_from_others_and_not_blocked_by_open_streams() {
     run_with(Setup::one_node(), async |cluster| {
-        let (client, other) = (cluster.client(TENANT).await, cluster.client("other").await);
-        let (anna, kept) = (
-            create_chat(&client, "anna").await,
-            create_chat(&other, "anna").await,
-        );
+        let client = cluster.client(TENANT).await;
+        let other = cluster.client("other").await;
+        let anna = create_chat(&client, "anna").await;
+        let kept = create_chat(&other, "anna").await;
         let mut stream = client.stream_append(StreamOptions::default());
         let message = input::text_message(&anna, visitor("anna"), PURPOSE, "in a stream");
         stream.send(message).await.unwrap().await.unwrap();
@@ -167,7 +162,8 @@ fn tenant_erasure_is_hidden_from_others_and_not_blocked_by_open_streams() {
             request_id: "leaving".into(),
             ..RequestErasureRequest::default()
         };
-        let (own, other_dpo) = (dpo_of(cluster, TENANT).await, dpo_of(cluster, "other").await);
+        let own = dpo_of(cluster, TENANT).await;
+        let other_dpo = dpo_of(cluster, "other").await;
         own.erasures().request(request.clone()).await.unwrap();
         // A caller with a certificate may be the same person as a caller with a token, so this is not a second
         // approval.

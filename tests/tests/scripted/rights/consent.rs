@@ -123,10 +123,8 @@ fn a_subject_acts_only_for_itself() {
     run(async |cluster| {
         let tenant = Tenant::with_policy(cluster, "self-service").await;
         tenant.marketing_chat("anna").await;
-        let (anna, bert) = (
-            tenant.token("subject", "anna").await,
-            tenant.token("subject", "bert").await,
-        );
+        let anna = tenant.token("subject", "anna").await;
+        let bert = tenant.token("subject", "bert").await;
         for line in [
             "notice shown anna --notice chat",
             GIVE,

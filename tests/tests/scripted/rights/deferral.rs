@@ -30,10 +30,8 @@ fn a_deferred_erasure_is_listed_with_its_holds() {
         let tenant = Tenant::with_policy(cluster, "listed").await;
         let id = tenant.chat("anna").await.replace("--id ", "");
         tenant.chat("bert").await;
-        let (first, second) = (
-            hold(&tenant, "--ref anna").await,
-            hold(&tenant, "--subject anna").await,
-        );
+        let first = hold(&tenant, "--ref anna").await;
+        let second = hold(&tenant, "--subject anna").await;
         let unrelated = hold(&tenant, "--ref bert").await;
         tenant
             .assert_refused("conversation erase --ref anna", "LEGAL_HOLD")

@@ -72,7 +72,8 @@ fn a_linked_person_keeps_the_evidence_of_a_visitors_consent() {
 fn a_consent_that_was_never_given_keeps_no_conversation() {
     run(async |cluster| {
         let tenant = Tenant::with_policy(cluster, "never-given").await;
-        let (plain, held) = (tenant.chat("anna").await, tenant.chat("bert").await);
+        let plain = tenant.chat("anna").await;
+        let held = tenant.chat("bert").await;
         let consented = tenant.marketing_chat("cleo").await;
         tenant.run(&hold("bert")).await;
         for (name, erased) in [("anna", 1), ("bert", 0), ("cleo", 0)] {

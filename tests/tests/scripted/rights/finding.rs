@@ -27,10 +27,8 @@ async fn find(tenant: &Tenant<'_>, query: &str, key: &str) -> Value {
 #[test]
 fn an_attribute_finds_its_person_until_they_are_erased() {
     run(async |cluster| {
-        let (shop, other) = (
-            tenant(cluster, "find-attribute").await,
-            tenant(cluster, "find-other").await,
-        );
+        let shop = tenant(cluster, "find-attribute").await;
+        let other = tenant(cluster, "find-other").await;
         shop.chat("anna").await;
         shop.run("subject set guest email=Anna@Example.com ip=192.0.2.1")
             .await;

@@ -12,10 +12,8 @@ use crate::common::tenant::{POLICY, Tenant, caught_up, next_event};
 #[test]
 fn a_revocation_covers_spellings_and_visitors() {
     run(async |cluster| {
-        let (shop, exact) = (
-            Tenant::with_policy(cluster, "revoking").await,
-            Tenant::with_policy(cluster, "revoking-exact").await,
-        );
+        let shop = Tenant::with_policy(cluster, "revoking").await;
+        let exact = Tenant::with_policy(cluster, "revoking-exact").await;
         shop.run("policy references case-folded").await;
         let mut links = Vec::new();
         for (tenant, subject) in [
@@ -74,10 +72,8 @@ fn staff_read_no_notes_about_their_own_visitor() {
             .await;
         shop.append("hr", "support", "help").await;
         shop.run("conversation assign --ref hr staff").await;
-        let (agent, token) = (
-            shop.client_of("agent", "staff").await,
-            shop.token("agent", "staff").await,
-        );
+        let agent = shop.client_of("agent", "staff").await;
+        let token = shop.token("agent", "staff").await;
         let mut tail = caught_up(&agent, "hr", "support", 1).await;
         assert_eq!(shop.lines(&format!("inbox {token}")).await.len(), 1);
 
@@ -156,7 +152,8 @@ fn a_case_rectifies_only_its_persons_messages() {
             shop.chat(subject).await;
         }
         shop.run("subject link guest anna").await;
-        let (of_person, of_visitor) = (open(&shop, "anna").await, open(&shop, "guest").await);
+        let of_person = open(&shop, "anna").await;
+        let of_visitor = open(&shop, "guest").await;
         let rectify = |chat, case| {
             format!("subject rectify --ref {chat} --seq 1 --purpose support --text right --case {case}")
         };

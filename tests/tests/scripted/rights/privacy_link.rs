@@ -41,10 +41,8 @@ pub(super) async fn holder(tenant: &Tenant<'_>, token: &str) -> Result<String, S
 #[test]
 fn a_link_serves_only_the_rights_of_its_person() {
     run(async |cluster| {
-        let (shop, other) = (
-            Tenant::with_policy(cluster, "link-own").await,
-            Tenant::with_policy(cluster, "link-other").await,
-        );
+        let shop = Tenant::with_policy(cluster, "link-own").await;
+        let other = Tenant::with_policy(cluster, "link-other").await;
         shop.marketing_chat("anna").await;
         shop.chat("bert").await;
         other.chat("anna").await;
@@ -84,10 +82,8 @@ fn a_link_serves_only_the_rights_of_its_person() {
 #[test]
 fn a_changed_or_expired_link_is_refused() {
     run(async |cluster| {
-        let (shop, other) = (
-            Tenant::with_policy(cluster, "link-a").await,
-            Tenant::with_policy(cluster, "link-b").await,
-        );
+        let shop = Tenant::with_policy(cluster, "link-a").await;
+        let other = Tenant::with_policy(cluster, "link-b").await;
         shop.chat("anna").await;
         let platform = shop.client_of("platform", "clerk").await;
         let token = link(&platform, "", 0).await.unwrap();
@@ -117,7 +113,8 @@ fn a_dpo_needs_a_confirmed_case() {
     run(async |cluster| {
         let shop = Tenant::with_policy(cluster, "link-case").await;
         shop.chat("anna").await;
-        let (dpo, case) = (shop.client_of("dpo", "officer").await, open(&shop, "anna").await);
+        let dpo = shop.client_of("dpo", "officer").await;
+        let case = open(&shop, "anna").await;
         assert_eq!(link(&dpo, "", 0).await.unwrap_err(), "INVALID_FIELD");
         assert_eq!(link(&dpo, &case, 0).await.unwrap_err(), "IDENTITY_UNCONFIRMED");
         shop.run(&format!("case confirm {case} --method reply")).await;
@@ -131,12 +128,10 @@ fn a_dpo_needs_a_confirmed_case() {
             shop.run(&format!("case show {case}")).await["steps"][2]["kind"],
             "LINK_CREATED"
         );
-        let (of_case, own) = (
-            link(&dpo, &case, 0).await.unwrap(),
-            link(&shop.client_of("subject", "anna").await, "", 0)
-                .await
-                .unwrap(),
-        );
+        let of_case = link(&dpo, &case, 0).await.unwrap();
+        let own = link(&shop.client_of("subject", "anna").await, "", 0)
+            .await
+            .unwrap();
         shop.run(&format!("case close {case} --outcome refused --ground forged"))
             .await;
         assert_eq!(holder(&shop, &of_case).await.unwrap_err(), "TOKEN_REVOKED");

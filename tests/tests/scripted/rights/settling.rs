@@ -47,7 +47,8 @@ fn closing_an_erased_visitors_cases_frees_the_person() {
     run(async |cluster| {
         let tenant = with_visitor(cluster, "erased-objector").await;
         tenant.run("subject link anon anna").await;
-        let (close, close_review) = (object(&tenant, "anon").await, review(&tenant, "anon").await);
+        let close = object(&tenant, "anon").await;
+        let close_review = review(&tenant, "anon").await;
         tenant.run("subject erase anon").await;
         tenant.assert_refused(READ_ANNA, "PURPOSE_ENDED").await;
         tenant.run(&format!("{close} withdrawn")).await;
@@ -64,7 +65,8 @@ fn closing_an_erased_visitors_cases_frees_the_person() {
 fn each_of_two_linked_objections_binds_both_references() {
     run(async |cluster| {
         let tenant = with_visitor(cluster, "two-objections").await;
-        let (first, second) = (object(&tenant, "anna").await, object(&tenant, "anon").await);
+        let first = object(&tenant, "anna").await;
+        let second = object(&tenant, "anon").await;
         tenant.run("subject link anon anna").await;
         tenant.run(&format!("{first} refused --ground compelling")).await;
         tenant.assert_refused(READ_ANNA, "PURPOSE_ENDED").await;
@@ -85,7 +87,8 @@ async fn fence(tenant: &Tenant<'_>, name: &str) -> String {
 fn a_reinstated_person_gets_the_outcome_of_their_cases() {
     run(async |cluster| {
         let tenant = with_visitor(cluster, "reinstated").await;
-        let (close, close_review) = (object(&tenant, "anna").await, review(&tenant, "anna").await);
+        let close = object(&tenant, "anna").await;
+        let close_review = review(&tenant, "anna").await;
         let cancel = fence(&tenant, "anna").await;
         for line in [format!("{close} withdrawn"), close_review, cancel] {
             tenant.run(&line).await;

@@ -22,7 +22,8 @@ async fn history(client: &Client, name: &str) -> Vec<(i32, String)> {
 fn a_started_conversation_has_its_consent_until_that_is_withdrawn() {
     run(async |cluster| {
         let tenant = Tenant::with_policy(cluster, "starting").await;
-        let (client, subject) = (cluster.client(tenant.name).await, visitor("anna").subject);
+        let client = cluster.client(tenant.name).await;
+        let subject = visitor("anna").subject;
         let started = client.start_conversation(start_of("anna")).await.unwrap();
         assert_eq!(
             (started.created, started.shown.as_ref().unwrap().version),

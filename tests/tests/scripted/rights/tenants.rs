@@ -8,10 +8,8 @@ use crate::common::tenant::Tenant;
 #[test]
 fn a_credential_lists_the_tenants_that_it_covers() {
     run(async |cluster| {
-        let (chatting, ruled) = (
-            Tenant::new(cluster, "listed-a"),
-            Tenant::with_policy(cluster, "listed-b").await,
-        );
+        let chatting = Tenant::new(cluster, "listed-a");
+        let ruled = Tenant::with_policy(cluster, "listed-b").await;
         chatting.chat("anna").await;
         for node in cluster.nodes() {
             let operator = connect(cluster.context("operator", "any", Some(node))).await;

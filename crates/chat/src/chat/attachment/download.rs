@@ -52,7 +52,8 @@ impl ChatService {
         let permit = self.transfers.acquire(tenant, reader)?;
         let read = self.readable(tenant, reader, name, purpose).await?;
         let visit = self.ledger.visit_conversation(tenant, caller, &read).await?;
-        let (conversation, viewer) = (read.conversation().id, read.viewer());
+        let conversation = read.conversation().id;
+        let viewer = read.viewer();
 
         let stored = stored(&self.context.groups, &conversation, &id).await?;
         let sight = self.sight(&conversation, viewer).await?;
@@ -101,7 +102,8 @@ impl ChatService {
         read: &PermittedRead,
         stored: StoredAttachment,
     ) -> ApiResult<Permitted<StoredAttachment>> {
-        let (id, viewer) = (read.conversation().id, Viewer::TENANT);
+        let id = read.conversation().id;
+        let viewer = Viewer::TENANT;
         let message = MessageRef::Seq(stored.row.message.ok_or_else(attachment_gone)?);
         let mut page = self
             .context

@@ -252,7 +252,8 @@ impl Upload {
 
     /// Fails if the current chunk differs from the stored one.
     async fn compare(&self) -> ApiResult<()> {
-        let (conversation, id) = (&self.conversation, &self.id);
+        let conversation = &self.conversation;
+        let id = &self.id;
         let existing = stored(&self.chat.context.groups, conversation, id).await?;
         let existing = Permitted::for_write(existing.ok_or_else(upload_gone)?);
         let content = self
@@ -274,7 +275,8 @@ impl Upload {
         self.chat.context.quota.wait(&self.tenant, deadline).await?;
         // The turn comes first: the policy and the keys may change during the wait, and encrypting is part of
         // the work that is paced.
-        let (groups, asked) = (&self.chat.context.groups, Instant::now());
+        let groups = &self.chat.context.groups;
+        let asked = Instant::now();
         let turn = groups.pacer.admit().await;
         let deadline = deadline + asked.elapsed();
         self.purpose.0.learn_visitor(groups).await?;
@@ -302,7 +304,8 @@ impl Upload {
 
     /// A quota is soft, so it does not end an upload that it has admitted.
     fn admit_chunk(&self) -> ApiResult<()> {
-        let (gate, growth) = (&self.chat.gate, Growth::In(self.conversation, self.chunk.len()));
+        let gate = &self.chat.gate;
+        let growth = Growth::In(self.conversation, self.chunk.len());
         gate.admit_more(self.purpose.0.tenant(), growth)
     }
 

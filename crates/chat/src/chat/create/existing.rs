@@ -43,7 +43,8 @@ impl ChatService {
         granted: Option<&Status>,
         is_current: bool,
     ) -> ApiResult<Found> {
-        let (keys, may_be_own) = (&self.context.keys, self.may_be_own_principal(new).await?);
+        let keys = &self.context.keys;
+        let may_be_own = self.may_be_own_principal(new).await?;
         if !is_current {
             // A person who is not in memory is probably new, so a search before the barrier would be wasted.
             let is_held = |person: &Person| {
@@ -106,7 +107,8 @@ impl ChatService {
         may_be_own: bool,
         granted: Option<&Status>,
     ) -> ApiResult<Found> {
-        let (keys, rules) = (&self.context.keys, self.gate.rules(tenant.key().kid())?);
+        let keys = &self.context.keys;
+        let rules = self.gate.rules(tenant.key().kid())?;
         // First, because a concurrent creation may add keys between two lookups. Its principal is never the later one.
         let id = keys
             .known_conversation(tenant, name)?

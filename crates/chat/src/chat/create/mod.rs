@@ -190,7 +190,8 @@ impl ChatService {
                 return Err(ApiError::erased());
             }
         }
-        let (rules, purposes) = (self.gate.rules(tenant.key().kid())?, new.purposes.iter());
+        let rules = self.gate.rules(tenant.key().kid())?;
+        let purposes = new.purposes.iter();
         Masking::of(&rules, purposes.map(String::as_str)).text(Value::Title, &mut new.title);
         if let Some(id) = found.id.filter(|_| !new.origin.is_empty())
             && self.had_other_title(tenant.key().kid(), &id)?
@@ -222,7 +223,8 @@ impl ChatService {
         grants: &[Vec<u8>],
     ) -> ApiResult<CreationKeys> {
         self.gate.admit(*tenant, new.growth())?;
-        let (keys, tenant) = (&self.context.keys, self.same_tenant(tenant_id, *tenant)?);
+        let keys = &self.context.keys;
+        let tenant = self.same_tenant(tenant_id, *tenant)?;
         // During an upgrade, a retry may reach a node that expects the first participant to be the principal.
         if found.first > 0 && (found.id.is_some() || self.context.records().are_supported().await?) {
             new.participants[..=found.first].rotate_right(1);
@@ -236,7 +238,8 @@ impl ChatService {
                 keys.conversation(&tenant, found.kids[0], name).await?,
             ),
             false => {
-                let (subject, is_new) = (&new.participants[0].subject, found.kids[0].is_none());
+                let subject = &new.participants[0].subject;
+                let is_new = found.kids[0].is_none();
                 let (kid, id) = self
                     .principal_keys(&tenant, (subject, is_new), grants, name)
                     .await?;
@@ -346,10 +349,8 @@ impl ChatService {
         if records.is_empty() {
             return self.execute(id, operation).await;
         }
-        let (write, deadline) = (
-            data::encode_operation(&Operation::WriteRecords(records)),
-            Instant::now() + CAPACITY_TIMEOUT,
-        );
+        let write = data::encode_operation(&Operation::WriteRecords(records));
+        let deadline = Instant::now() + CAPACITY_TIMEOUT;
         let submitted = self
             .context
             .groups

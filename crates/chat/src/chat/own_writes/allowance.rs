@@ -134,7 +134,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn an_allowance_is_per_person_and_refills_evenly() {
-        let (all, limits) = (Allowances::default(), TokenWrites::default());
+        let all = Allowances::default();
+        let limits = TokenWrites::default();
         let of = |subject, is_agent| all.of((Kid([1; 16]), subject), &limits, is_agent);
         let taken = |subject, is_agent| {
             (0..2_000)

@@ -256,7 +256,8 @@ impl ChatService {
         let kind = ParticipantKind::Agent;
         new.participants
             .extend(agent.map(|subject| Person { subject, kind }));
-        let (name, has_agent) = (by_request_id(&new.request_id), new.participants.len() > 1);
+        let name = by_request_id(&new.request_id);
+        let has_agent = new.participants.len() > 1;
         // A page repeats the call whenever it loads.
         let is_new = self.find_own(writer, &name).await?.is_none();
         let created = writer
@@ -271,10 +272,8 @@ impl ChatService {
     }
 
     async fn find_own(&self, writer: &OwnWriter, name: &[u8]) -> ApiResult<Option<ConversationId>> {
-        let (keys, tenant) = (
-            &self.context.keys,
-            self.context.known_tenant(&writer.tenant).await?,
-        );
+        let keys = &self.context.keys;
+        let tenant = self.context.known_tenant(&writer.tenant).await?;
         Ok(keys
             .known_conversation(&tenant, name)?
             .filter(|id| !keys.is_fenced(&id.kid())))
@@ -287,7 +286,8 @@ impl ChatService {
             return Ok(());
         };
         self.context.barriers(&id).await?;
-        let (rows, desk) = (self.rows(&id).await?, self.sight(&id, Viewer::TENANT).await?.desk);
+        let rows = self.rows(&id).await?;
+        let desk = self.sight(&id, Viewer::TENANT).await?.desk;
         let is_unchanged = rows.head.last_seq == Seq(0)
             && rows.head.state == ConversationState::Open
             && desk.assignee.is_none()

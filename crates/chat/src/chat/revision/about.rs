@@ -78,10 +78,8 @@ mod tests {
             about: part.about,
             withheld: false,
         };
-        let (old, mut new): (Vec<_>, Vec<_>) = (
-            old.iter().map(parse).map(view).collect(),
-            new.iter().map(parse).collect(),
-        );
+        let old: Vec<_> = old.iter().map(parse).map(view).collect();
+        let mut new: Vec<_> = new.iter().map(parse).collect();
         inherit(&old, &mut new);
         new.iter().map(|part| part.about.join(" ")).collect()
     }

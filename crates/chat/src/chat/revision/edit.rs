@@ -205,7 +205,8 @@ impl ChatService {
         target: &EditTarget,
         mut input: Revision,
     ) -> ApiResult<Revision> {
-        let (id, rules) = (&cached.id, self.gate.rules(tenant.key().kid())?);
+        let id = &cached.id;
+        let rules = self.gate.rules(tenant.key().kid())?;
         input.masked = Masking::of(&rules, [cached.purpose_name(target.row.purpose)]).parts(&mut input.parts);
         self.gate.respell_about(tenant, &rules, &mut input.parts)?;
         if let Some(author) = &mut input.author {
@@ -373,10 +374,8 @@ impl ChatService {
             return Err(ApiError::erased());
         }
         let loss = Loss::of_message(&self.context.groups, cached.tenant(), &cached.id).await?;
-        let (rules, purpose) = (
-            self.gate.rules(cached.tenant())?,
-            cached.purpose_name(edit_target.row.purpose),
-        );
+        let rules = self.gate.rules(cached.tenant())?;
+        let purpose = cached.purpose_name(edit_target.row.purpose);
         for (_, refs) in &edit_target.keys {
             // New content would be encrypted under the current purpose key, and so be served again.
             for owner in refs.owners() {
@@ -436,10 +435,8 @@ impl ChatService {
             Some(_) => Writer::Stored(edit_target.author, edit_target.is_by_visitor),
             None => Writer::Rectified(edit_target.author, edit_target.is_by_visitor),
         };
-        let (purpose, about) = (
-            cached.purpose_name(edit_target.row.purpose),
-            PartInput::all_about(&input.parts),
-        );
+        let purpose = cached.purpose_name(edit_target.row.purpose);
+        let about = PartInput::all_about(&input.parts);
         let ownership = self
             .gate
             .authorise(tenant, cached, purpose, writer, &about)

@@ -205,7 +205,8 @@ impl Cursor {
         subscriber: &Subscriber,
         notice: TypingNotice,
     ) -> ApiResult<Option<Unsent>> {
-        let (id, viewer) = (self.watched().conversation().id, self.watched().read.viewer());
+        let id = self.watched().conversation().id;
+        let viewer = self.watched().read.viewer();
         let query = (DeskOf(id), ParticipantsOf(id), self.watched().keys_query());
         let (desk, participants, keys) = subscriber.chat.context.groups.of(&id).ask(query).await?;
         self.listener.learn(&keys);
@@ -222,7 +223,8 @@ impl Cursor {
         unsent: Unsent,
         mut emit: impl FnMut(TailEvent, Position),
     ) -> ApiResult<()> {
-        let (tenant, caller) = (&subscriber.tenant, &subscriber.caller);
+        let tenant = &subscriber.tenant;
+        let caller = &subscriber.caller;
         self.has_unsent = false;
         let has_more = matches!(unsent, Unsent::Messages(_, true));
         let live = unsent.live().cloned();
@@ -254,7 +256,8 @@ impl Cursor {
                 self.subscription.signal.wake();
             }
             Unsent::Typing(row, active) => {
-                let (chat, read) = (&subscriber.chat, &self.watched().read);
+                let chat = &subscriber.chat;
+                let read = &self.watched().read;
                 if let Some(row) = chat.gate.permit_reference(read, row)? {
                     let participant = chat.cipher.decrypt_participant(&read.conversation().id, &row)?;
                     emit(TailEvent::Typing(participant, active), self.position(subscriber)?);

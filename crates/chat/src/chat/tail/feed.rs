@@ -116,7 +116,8 @@ impl ChatService {
         start: TailStart,
     ) -> ApiResult<BoxStream<'static, TailItem>> {
         let mut feed = Feed::new(self, tenant, caller, None)?;
-        let (name, purpose) = (name.clone(), purpose.to_owned());
+        let name = name.clone();
+        let purpose = purpose.to_owned();
         let opened = feed
             .subscriber
             .open(0, TailRequest { name, purpose, start })
@@ -210,7 +211,9 @@ impl Feed {
     }
 
     async fn serve(&mut self, out: &Outbox<ApiResult<Vec<Queued>>>) -> ApiResult<()> {
-        let (mut bytes, mut is_idle, mut heartbeat_at) = (0, false, Instant::now() + HEARTBEAT);
+        let mut bytes = 0;
+        let mut is_idle = false;
+        let mut heartbeat_at = Instant::now() + HEARTBEAT;
         loop {
             if is_idle || !self.queued.is_empty() {
                 let queued = std::mem::take(&mut self.queued);
@@ -281,15 +284,14 @@ impl Feed {
             Ok(position) => position,
             Err(error) => return self.queued.push(Queued::Refused(id, error)),
         };
-        let (chat, conversation) = (
-            &self.subscriber.chat,
-            cursor.subscription.watched.conversation().id,
-        );
+        let chat = &self.subscriber.chat;
+        let conversation = cursor.subscription.watched.conversation().id;
         let mut leader = (!self.is_single)
             .then(|| chat.leader_hint(&conversation))
             .flatten();
         for event in first {
-            let (item, leader) = (Ok((event, position)), leader.take());
+            let item = Ok((event, position));
+            let leader = leader.take();
             let subscription = Arc::clone(&cursor.subscription);
             self.queued
                 .push(Queued::Guarded(subscription, FeedEvent { id, item, leader }));
@@ -317,10 +319,8 @@ impl Feed {
             let Some(cursor) = self.cursors.get_mut(&id) else {
                 continue;
             };
-            let (is_last, subscription) = (
-                matches!(rows, Unsent::Closed(_)),
-                Arc::clone(&cursor.subscription),
-            );
+            let is_last = matches!(rows, Unsent::Closed(_));
+            let subscription = Arc::clone(&cursor.subscription);
             let emit = |event, position| {
                 let event = FeedEvent::new(id, Ok((event, position)));
                 self.queued
@@ -339,7 +339,9 @@ impl Feed {
     }
 
     async fn read_due(&mut self) -> ApiResult<(Vec<(u64, Unsent)>, usize)> {
-        let (mut unsent, mut bytes, mut reads) = (Vec::new(), 0, Reads::default());
+        let mut unsent = Vec::new();
+        let mut bytes = 0;
+        let mut reads = Reads::default();
         let mut due = self.subscriber.inbox.take(ROUND_SUBSCRIPTIONS).into_iter();
         while bytes < ROUND_BYTES
             && let Some((id, need)) = due.next()

@@ -192,7 +192,8 @@ impl Watched {
     fn check_state(&self, checked: &mut Checked) -> ApiResult<()> {
         // Before the check, so that a fence in between counts as a new alert.
         checked.alerts = self.chat.hub.alerts();
-        let (context, conversation) = (&self.chat.context, self.conversation());
+        let context = &self.chat.context;
+        let conversation = self.conversation();
         let started = context.incarnation(conversation.recovery)?;
         context.check_incarnation(started, context.groups.recovery_of(&conversation.id))?;
         self.check_rules(checked)?;
@@ -208,7 +209,8 @@ impl Watched {
 
     fn check_rules(&self, checked: &mut Checked) -> ApiResult<()> {
         // Read this first. The cache reflects all changes up to it, but the list may already have later ones.
-        let (before, last) = (checked.rule_change, *self.chat.gate.cache.last_change());
+        let before = checked.rule_change;
+        let last = *self.chat.gate.cache.last_change();
         if last == before {
             return Ok(());
         }
@@ -330,7 +332,8 @@ impl Watched {
     fn is_affected(&self, checked: &mut Checked) -> ApiResult<bool> {
         let control = self.chat.context.groups.control();
         // Later fences are read again next time: until the keyring has them, a key may still be learnt and used.
-        let (mut after, applied) = (checked.fence, last_applied(control));
+        let mut after = checked.fence;
+        let applied = last_applied(control);
         checked.fence = checked.fence.max(applied);
         loop {
             let fences = control.with_view(|view| control::fenced(view, Some(&after), FENCES))??;
@@ -344,7 +347,8 @@ impl Watched {
                 return Ok(true);
             }
         }
-        let (before, epoch) = (checked.epoch, control.with_view(epoch_of)??);
+        let before = checked.epoch;
+        let epoch = control.with_view(epoch_of)??;
         checked.epoch = epoch;
         // Fences of an ended epoch may have been missed, so check the keys' states instead.
         Ok(epoch != before

@@ -75,7 +75,8 @@ impl Listener {
             return;
         }
         // Under the lock, so that no other listener finds a key known before it is in the index.
-        let (mut listeners, id) = (self.hub.lock(), self.key.0);
+        let mut listeners = self.hub.lock();
+        let id = self.key.0;
         listeners
             .users
             .extend(self.keys.extend(answer).into_iter().map(|kid| (kid, id)));
@@ -214,12 +215,14 @@ impl Hub {
 
     /// Passes on the effects of entries that were proposed before `logged`.
     pub fn applied(&self, effects: &[Effect], logged: Moment) {
-        let (listeners, applied) = (self.lock(), Instant::now());
+        let listeners = self.lock();
+        let applied = Instant::now();
         for effect in effects {
             match effect {
                 Effect::ConversationChanged(id) => listeners.of(*id).for_each(Signal::wake),
                 Effect::MessageAppended(id, appended) => {
-                    let (mut message, seq) = (None, appended.seq);
+                    let mut message = None;
+                    let seq = appended.seq;
                     let decode = || {
                         appended
                             .decode()
@@ -271,7 +274,8 @@ mod tests {
 
     #[test]
     fn listener_gets_only_its_conversation_and_is_removed_on_drop() {
-        let (hub, inbox) = (Arc::new(Hub::default()), Arc::new(Inbox::default()));
+        let hub = Arc::new(Hub::default());
+        let inbox = Arc::new(Inbox::default());
         let listener = hub.listen(ONE, ACME, inbox.signal(7));
         hub.applied(&[Effect::ConversationChanged(TWO)], Moment::now());
         assert_eq!(inbox.take(8), []);
@@ -289,7 +293,8 @@ mod tests {
 
     #[test]
     fn groups_are_those_with_a_listener() {
-        let (hub, inbox) = (Arc::new(Hub::default()), Arc::new(Inbox::default()));
+        let hub = Arc::new(Hub::default());
+        let inbox = Arc::new(Inbox::default());
         let ids = [ONE, TWO, ConversationId([u8::MAX; 16])];
         let listeners = ids.map(|id| hub.listen(id, ACME, inbox.signal(7)));
         assert_eq!(
@@ -302,10 +307,12 @@ mod tests {
 
     #[test]
     fn subscription_that_left_the_hub_checks_for_itself_and_gets_no_typing_notice() {
-        let (hub, inbox) = (Arc::new(Hub::default()), Arc::new(Inbox::default()));
+        let hub = Arc::new(Hub::default());
+        let inbox = Arc::new(Inbox::default());
         let signal = inbox.signal(7);
         let listener = hub.listen(ONE, ACME, Arc::clone(&signal));
-        let (participant, active) = (3, true);
+        let participant = 3;
+        let active = true;
         hub.typing(&ONE, TypingNotice { participant, active });
         assert!(!signal.take_suspicion());
         drop(listener);
@@ -315,7 +322,8 @@ mod tests {
 
     #[test]
     fn change_of_a_key_concerns_only_the_listeners_that_use_it() {
-        let (hub, inbox) = (Arc::new(Hub::default()), Arc::new(Inbox::default()));
+        let hub = Arc::new(Hub::default());
+        let inbox = Arc::new(Inbox::default());
         let signals = [inbox.signal(1), inbox.signal(2)];
         let listeners = [
             hub.listen(ONE, ACME, Arc::clone(&signals[0])),

@@ -237,7 +237,8 @@ mod tests {
     #[test]
     fn subscription_is_queued_once_until_it_is_taken() {
         let inbox = Arc::new(Inbox::default());
-        let (one, two) = (inbox.signal(1), inbox.signal(2));
+        let one = inbox.signal(1);
+        let two = inbox.signal(2);
         [&one, &two, &one, &inbox.signal(2)]
             .into_iter()
             .for_each(Signal::wake);

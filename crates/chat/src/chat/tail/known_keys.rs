@@ -34,7 +34,8 @@ impl KnownKeys {
 
     /// Adds the answer to such a query, and returns the new keys.
     pub(super) fn extend(&self, answer: &ConversationKeys) -> Vec<Kid> {
-        let (mut keys, mut new) = (self.lock(), Vec::new());
+        let mut keys = self.lock();
+        let mut new = Vec::new();
         keys.counts.participants = keys.counts.participants.max(answer.next.participants);
         keys.counts.key_sets = keys.counts.key_sets.max(answer.next.key_sets);
         let visitor = answer
@@ -104,7 +105,8 @@ mod tests {
 
     #[test]
     fn late_answer_takes_nothing_back() {
-        let (keys, kid) = (KnownKeys::default(), |number: u128| Kid(number.to_be_bytes()));
+        let keys = KnownKeys::default();
+        let kid = |number: u128| Kid(number.to_be_bytes());
         assert_eq!(
             keys.extend(&joined(1..3, ParticipantKind::Visitor, 2)),
             [kid(1), kid(2)]
@@ -118,7 +120,8 @@ mod tests {
 
     #[test]
     fn conversation_with_too_many_keys_may_use_any() {
-        let (keys, other) = (KnownKeys::default(), Kid([u8::MAX; 16]));
+        let keys = KnownKeys::default();
+        let other = Kid([u8::MAX; 16]);
         keys.extend(&joined(0..KIDS_MAX as u128, ParticipantKind::Agent, 1));
         assert!(!keys.may_use(&other));
         keys.extend(&joined([u128::MAX - 1].into_iter(), ParticipantKind::Agent, 2));

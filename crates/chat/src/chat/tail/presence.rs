@@ -13,7 +13,8 @@ use crate::chat::ChatService;
 
 /// Returns the task that runs until the node stops. While it waits, it does not keep the service alive.
 pub(crate) fn run(chat: &Arc<ChatService>) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
-    let (weak, stopping) = (Arc::downgrade(chat), chat.context.stopping.clone());
+    let weak = Arc::downgrade(chat);
+    let stopping = chat.context.stopping.clone();
     let interval = READER_SPAN / 3;
     // A leader sends its commits late to a follower that has not passed a read barrier for a while.
     let local = async move {
@@ -36,14 +37,16 @@ pub(crate) fn run(chat: &Arc<ChatService>) -> impl Future<Output = Result<(), No
             tokio::join!(barriers, tokio::time::sleep(interval));
         }
     };
-    let (groups, hub) = (Arc::downgrade(&chat.context.groups), Arc::clone(&chat.hub));
+    let groups = Arc::downgrade(&chat.context.groups);
+    let hub = Arc::clone(&chat.hub);
     let mut shards = chat.context.groups.watch_shards();
     let remote = async move {
         let mut reports = FuturesUnordered::new();
         while let Some(groups) = groups.upgrade() {
             let count = shards.borrow_and_update().count();
             for id in (1..=count).skip(reports.len()).map(GroupId) {
-                let (group, hub) = (Arc::clone(groups.with_id(id).remote()), Arc::clone(&hub));
+                let group = Arc::clone(groups.with_id(id).remote());
+                let hub = Arc::clone(&hub);
                 reports.push(async move { group.report_changes(|ids| hub.changed(ids)).await });
             }
             drop(groups);

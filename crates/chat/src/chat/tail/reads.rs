@@ -44,7 +44,8 @@ impl Reads {
             .0
             .iter()
             .map(|(shards, (_, queries))| groups.of_shards(*shards).ask_some(queries, share, news_bytes));
-        let (results, mut answers) = (join_all(asked).await, Vec::new());
+        let results = join_all(asked).await;
+        let mut answers = Vec::new();
         for ((ids, _), result) in self.0.into_values().zip(results) {
             let ids = ids.into_iter();
             match result {

@@ -59,7 +59,8 @@ impl ScreenedFences {
 
 /// Returns the task that screens until the node stops. While it waits, it does not keep the service alive.
 pub(crate) fn run(chat: &Arc<ChatService>) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
-    let (weak, stopping) = (Arc::downgrade(chat), chat.context.stopping.clone());
+    let weak = Arc::downgrade(chat);
+    let stopping = chat.context.stopping.clone();
     let mut alerts = chat.hub.watch_keys();
     // Before the node serves a call, so that no subscription is older.
     let started = Screen::start(&chat.hub, &chat.context.groups, &chat.gate.cache);
@@ -73,7 +74,9 @@ pub(crate) fn run(chat: &Arc<ChatService>) -> impl Future<Output = Result<(), No
             let Some(chat) = alert.and_then(Result::ok).and_then(|()| weak.upgrade()) else {
                 return Ok(());
             };
-            let (hub, groups, rules) = (&chat.hub, &chat.context.groups, &chat.gate.cache);
+            let hub = &chat.hub;
+            let groups = &chat.context.groups;
+            let rules = &chat.gate.cache;
             let now = (!hub.has_listeners()).then(|| Screen::start(hub, groups, rules));
             // Test again, so that a subscription that starts after the test is newer than `now`.
             match now.filter(|_| !hub.has_listeners()) {
@@ -102,7 +105,8 @@ impl Screen {
     async fn pass(&mut self, hub: &Hub, groups: &Groups, rules: &RuleCache) -> Result<(), Fault> {
         // Read these first, so that the view is at least as new.
         self.checked.alerts = hub.alerts();
-        let (rule_change, reinstatements) = (*rules.last_change(), self.fenced.reinstatements);
+        let rule_change = *rules.last_change();
+        let reinstatements = self.fenced.reinstatements;
         let changed = groups
             .control()
             .with_view(|view| self.advance(view, rule_change))??;
@@ -121,7 +125,9 @@ impl Screen {
 
     /// Advances to a view, and returns the keys whose state or rules changed. `None` if there are too many.
     fn advance(&mut self, view: &dyn StateView, rule_change: u64) -> Result<Option<Vec<Kid>>, Fault> {
-        let (checked, mut kids, mut is_complete) = (&mut self.checked, Vec::new(), true);
+        let checked = &mut self.checked;
+        let mut kids = Vec::new();
+        let mut is_complete = true;
         if rule_change != checked.rule_change {
             match control::rule_changes(view, checked.rule_change)? {
                 Some(owners) => kids = owners,

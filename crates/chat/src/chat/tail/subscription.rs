@@ -138,7 +138,9 @@ impl Subscriber {
             .await?;
         // A tail would outlast the legal hold that admits an unlisted purpose.
         read.conversation().purpose(&request.purpose)?;
-        let (conversation, viewer, signal) = (read.conversation().id, read.viewer(), self.inbox.signal(id));
+        let conversation = read.conversation().id;
+        let viewer = read.viewer();
+        let signal = self.inbox.signal(id);
         let listener = chat
             .hub
             .listen(conversation, read.conversation().tenant(), Arc::clone(&signal));

@@ -64,7 +64,8 @@ impl ChatService {
             let Ok(permit) = Arc::clone(&self.relays).try_acquire_owned() else {
                 break;
             };
-            let (peers, id) = (self.context.peers.clone(), *id);
+            let peers = self.context.peers.clone();
+            let id = *id;
             tokio::spawn(async move {
                 let _best_effort = peers
                     .relay_typing(node, id, notice.participant, notice.active)

@@ -54,7 +54,8 @@ pub(super) async fn write(global: &Global, path: &Path, findings: &[Finding]) ->
     }
     let findings = Value::from_iter(findings.iter().map(finding_json));
     let mut entries = vec![("findings.json".to_owned(), format!("{findings:#}\n"))];
-    let (mut versions, mut missing) = (json!({"eunoe": env!("CARGO_PKG_VERSION")}), Vec::new());
+    let mut versions = json!({"eunoe": env!("CARGO_PKG_VERSION")});
+    let mut missing = Vec::new();
     let status = async { Ok::<_, Failure>(operator_client(global, None).await?.cluster().status().await?) };
     let status = status
         .await

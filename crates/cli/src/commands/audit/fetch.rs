@@ -128,7 +128,8 @@ impl<'a> LogMirror<'a> {
     /// Moves the staged tiles into the local copy, and returns their number.
     fn commit(self) -> Result<usize, Failure> {
         for tile in &self.fetched {
-            let (new, target) = (self.new.join(tile.to_string()), self.dir.join(tile.to_string()));
+            let new = self.new.join(tile.to_string());
+            let target = self.dir.join(tile.to_string());
             create_parent_dir(&target)?;
             fs::rename(&new, &target).map_err(|error| Failure::file("write", &target, &error))?;
         }
@@ -141,7 +142,8 @@ impl<'a> LogMirror<'a> {
     fn refuse(self, signed: &SignedCheckpoint) -> Result<(), Failure> {
         files::remove_dir(&self.new)?;
         let refused = saved_checkpoints::store_rejected(self.dir, signed)?;
-        let (dir, refused) = (self.dir.display(), refused.display());
+        let dir = self.dir.display();
+        let refused = refused.display();
         let problem = format!(
             "the entries in {dir} and those from the cluster do not match the cluster's checkpoint: the \
              log has forked, or a file is corrupt. The local copy is unchanged, and the checkpoint is \

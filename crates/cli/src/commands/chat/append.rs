@@ -43,7 +43,8 @@ pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Fa
         client.require_notes().await?;
     }
     let (conversation_id, author) = resolve(&client, global, arguments.which, kind, arguments.author).await?;
-    let (purpose, text) = (&global.purpose, arguments.text);
+    let purpose = &global.purpose;
+    let text = arguments.text;
     let quoted = arguments.reply_to.clone().filter(|_| !arguments.private);
     let name = input::by_id(&conversation_id);
     let mut message = match (arguments.event, arguments.reply_to, arguments.react) {

@@ -69,7 +69,8 @@ pub(crate) async fn run(global: &Global, arguments: InboxArgs) -> Result<(), Fai
         label: arguments.label.unwrap_or_default(),
     };
     let client = tenant_client(global).await?;
-    let (mut left, mut page_token) = (arguments.limit.unwrap_or(usize::MAX), String::new());
+    let mut left = arguments.limit.unwrap_or(usize::MAX);
+    let mut page_token = String::new();
     let mut position = None;
     loop {
         let request = ListInboxRequest {

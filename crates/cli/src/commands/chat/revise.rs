@@ -123,7 +123,8 @@ pub(super) async fn find(
     conversation: &eunoe_client::types::ConversationName,
     which: &MessageSelector,
 ) -> Result<Message, Failure> {
-    let (conversation, purpose) = (conversation.clone(), &global.purpose);
+    let conversation = conversation.clone();
+    let purpose = &global.purpose;
     Ok(match (&which.message_id, which.seq) {
         (Some(id), _) => client.get_message_by_id(conversation, id, purpose).await?,
         (None, seq) => {

@@ -44,7 +44,8 @@ pub(crate) async fn list_all(global: &Global, cluster: &Cluster<'_>) -> Result<(
 /// `eunoe cluster backups prune`
 pub(crate) async fn prune(global: &Global, cluster: &Cluster<'_>, keep: u32) -> Result<(), Failure> {
     let pruned = cluster.prune_backups(keep, |_| {}).await?;
-    let (sets, survival) = (&pruned.sets, pruned.survival.as_ref());
+    let sets = &pruned.sets;
+    let survival = pruned.survival.as_ref();
     let json = json!({
         "removed": pruned.removed,
         "sets": sets.iter().map(set_json).collect::<Vec<_>>(),

@@ -98,7 +98,8 @@ impl Steps<'_> {
         limit: Duration,
         obstacle: impl Fn(&GetStatusResponse) -> Option<String>,
     ) -> Result<(), Failure> {
-        let (started, mut noted) = (Instant::now(), String::new());
+        let started = Instant::now();
+        let mut noted = String::new();
         while let Some(found) = obstacle(&self.cluster.status().await?) {
             if started.elapsed() >= limit {
                 return Err(Failure::local(found));
@@ -186,7 +187,8 @@ impl Steps<'_> {
 
     /// Sets the replicas if that is needed or adds capacity, and waits until every group has them.
     async fn load(&self, replicas: u8) -> Result<(), Failure> {
-        let (status, nodes) = (self.cluster.status().await?, self.plan.nodes.len());
+        let status = self.cluster.status().await?;
+        let nodes = self.plan.nodes.len();
         let is_unloaded = status.groups.iter().any(|it| it.phase() == GroupPhase::Unloaded);
         if is_unloaded
             || nodes > replicas.into()

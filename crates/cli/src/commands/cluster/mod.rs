@@ -259,7 +259,8 @@ async fn unseal(global: &Global, cluster: &Cluster<'_>) -> Result<(), Failure> {
 }
 
 async fn ok_to_stop(global: &Global, cluster: &Cluster<'_>, ids: Vec<u64>) -> Result<(), Failure> {
-    let (checked, nodes) = (cluster.check_stop(ids.clone()).await?, list(&ids));
+    let checked = cluster.check_stop(ids.clone()).await?;
+    let nodes = list(&ids);
     let json = json!({"ids": ids, "ok": checked.ok, "reasons": checked.reasons});
     output::result(global.output, &json, || match checked.ok {
         true => format!("ok to stop {nodes}: every group keeps its quorum, and the root key enough shares"),

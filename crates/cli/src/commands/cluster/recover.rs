@@ -40,7 +40,8 @@ pub(crate) struct RecoverArgs {
 }
 
 pub(super) async fn run(global: &Global, cluster: &Cluster<'_>, args: RecoverArgs) -> Result<(), Failure> {
-    let (group, from_replica) = (args.group, args.from.as_deref() == Some("replica"));
+    let group = args.group;
+    let from_replica = args.from.as_deref() == Some("replica");
     let request = RecoverGroupRequest {
         group,
         lost_node_ids: args.lost.clone(),
@@ -99,13 +100,11 @@ pub(super) async fn run(global: &Global, cluster: &Cluster<'_>, args: RecoverArg
 }
 
 async fn wait_for_quorum(cluster: &Cluster<'_>, group: u32, note: impl Fn(&str)) -> Result<(), Failure> {
-    let (request, mut noted) = (
-        RecoverGroupRequest {
-            group,
-            ..Default::default()
-        },
-        Instant::now(),
-    );
+    let request = RecoverGroupRequest {
+        group,
+        ..Default::default()
+    };
+    let mut noted = Instant::now();
     loop {
         sleep(POLL_INTERVAL).await;
         let found = cluster.recover_group(request.clone()).await?;
@@ -139,10 +138,8 @@ fn plan_text(group: u32, found: &RecoverGroupResponse) -> String {
     let saved = found
         .saved_ms
         .and_then(|ms| Timestamp::from_second(i64::try_from(ms / 1_000).ok()?).ok());
-    let (set, node) = (
-        output::printable(&found.backup_set),
-        found.node_id.unwrap_or_default(),
-    );
+    let set = output::printable(&found.backup_set);
+    let node = found.node_id.unwrap_or_default();
     let unknown = "the writes that had not reached it. Their number is unknown";
     let (source, loss) = match (found.from_backup, saved) {
         (true, Some(saved)) => (

@@ -114,7 +114,8 @@ pub(super) async fn start_move(
 
 /// Starts one split after another. The last one, and the trimming of its halves, continue after the command.
 pub(super) async fn split(global: &Global, cluster: &Cluster<'_>, wanted: u32) -> Result<(), Failure> {
-    let (mut groups, mut changed) = (cluster.split_groups(wanted).await?, Instant::now());
+    let mut groups = cluster.split_groups(wanted).await?;
+    let mut changed = Instant::now();
     while groups < wanted {
         sleep(POLL_INTERVAL).await;
         let before = std::mem::replace(&mut groups, cluster.split_groups(wanted).await?);
@@ -145,7 +146,8 @@ pub(super) async fn cancel_drain(global: &Global, cluster: &Cluster<'_>, id: u64
 
 /// Waits until a node has no replicas. The moves continue if the command is interrupted.
 pub(super) async fn empty(global: &Global, cluster: &Cluster<'_>, id: u64) -> Result<(), Failure> {
-    let (mut left, mut reported) = (cluster.drain_replicas(id, false).await?, Vec::new());
+    let mut left = cluster.drain_replicas(id, false).await?;
+    let mut reported = Vec::new();
     let mut moved = Instant::now();
     while !left.is_empty() {
         if global.output == Output::Text && left != reported {

@@ -61,7 +61,9 @@ pub(super) async fn run(
         sleep(POLL_INTERVAL).await;
         rotated = cluster.rotate_root(replaced).await?;
     }
-    let (epoch, current, left) = (rotated.epoch, rotated.current, rotated.pages_left);
+    let epoch = rotated.epoch;
+    let current = rotated.current;
+    let left = rotated.pages_left;
     let root = cluster.status().await?.root.unwrap_or_default();
     let absent = [root.absent, root.reserve].concat();
     let json = json!({"replaced": replaced, "epoch": epoch, "current": current, "pages_left": left, "absent": absent});

@@ -111,8 +111,10 @@ mod tests {
             .unwrap()
             .issue_node(2, "de/fra/fra1")
             .unwrap();
-        let (node, ca) = (pem_of(dir.path(), "node-2"), pem_of(dir.path(), "ca"));
-        let (node, ca) = (node.parse_x509().unwrap(), ca.parse_x509().unwrap());
+        let node = pem_of(dir.path(), "node-2");
+        let ca = pem_of(dir.path(), "ca");
+        let node = node.parse_x509().unwrap();
+        let ca = ca.parse_x509().unwrap();
         assert!(ca.is_ca());
         assert_eq!(node.issuer(), ca.subject());
         assert_eq!(hex(&Sha256::digest(node.public_key().raw)), pin);

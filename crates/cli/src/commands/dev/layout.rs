@@ -218,7 +218,8 @@ impl Cluster {
                 ));
             }
             if let Some(groups) = options.data_groups.filter(|it| *it != cluster.data_groups) {
-                let (root, present) = (layout.root().display(), cluster.data_groups);
+                let root = layout.root().display();
+                let present = cluster.data_groups;
                 return Err(Failure::usage(format!(
                     "the cluster in {root} has {present} data groups, not {groups}"
                 )));
@@ -255,7 +256,8 @@ impl Cluster {
         let authority = Authority::create(&layout.tls(), &realm)?;
         let ids: Vec<u64> = (1..=count).collect();
         let addresses = free_addresses(ids.len() * 3)?;
-        let (mut named, mut hosts) = (options.sites.iter(), options.hosts.iter().copied());
+        let mut named = options.sites.iter();
+        let mut hosts = options.hosts.iter().copied();
         let nodes = ids.iter().zip(addresses.chunks_exact(3));
         let nodes = nodes
             .map(|(id, addresses)| {
@@ -442,16 +444,14 @@ mod tests {
         let mut cluster = Cluster::open_or_create(&layout, &nodes(1)).unwrap();
         let timing = |cluster: &Cluster| (cluster.erasure.epoch_period_s, cluster.erasure.lease_s);
         assert_eq!(timing(&cluster), (60, 30));
-        let (period, lease) = (
-            ClusterOptions {
-                epoch_period_s: Some(3_600),
-                ..ClusterOptions::default()
-            },
-            ClusterOptions {
-                lease_s: Some(5),
-                ..ClusterOptions::default()
-            },
-        );
+        let period = ClusterOptions {
+            epoch_period_s: Some(3_600),
+            ..ClusterOptions::default()
+        };
+        let lease = ClusterOptions {
+            lease_s: Some(5),
+            ..ClusterOptions::default()
+        };
         cluster.keep_options(&layout, &period).unwrap();
         cluster.keep_options(&layout, &lease).unwrap();
         let (_, mut cluster) = Layout::existing(dir.path()).unwrap();

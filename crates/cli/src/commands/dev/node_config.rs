@@ -70,7 +70,8 @@ pub(super) fn write(layout: &Layout, cluster: &Cluster, node: &Node) -> Result<(
 }
 
 fn config<'a>(layout: &Layout, cluster: &'a Cluster, node: &'a Node) -> Config<'a> {
-    let (tls, name) = (layout.tls(), format!("node-{}", node.id));
+    let tls = layout.tls();
+    let name = format!("node-{}", node.id);
     let members = cluster
         .nodes
         .iter()

@@ -208,7 +208,8 @@ mod tests {
         let layout = Layout::at(dir.path()).unwrap();
         let me = Process::of(std::process::id()).unwrap();
         let changes = (1..=8).map(|id| {
-            let (layout, me) = (layout.clone(), me.clone());
+            let layout = layout.clone();
+            let me = me.clone();
             tokio::spawn(async move { Processes::record(&layout, id, &me).await.unwrap() })
         });
         for change in changes.collect::<Vec<_>>() {

@@ -60,7 +60,8 @@ fn context(cluster: &Cluster) -> ContextFile {
     let tls = Path::new("tls");
     let identity = |role: Role| {
         let name = role.name();
-        let (cert, key) = (tls.join(cert_name(name)), tls.join(key_name(name)));
+        let cert = tls.join(cert_name(name));
+        let key = tls.join(key_name(name));
         (name.to_owned(), Identity { cert, key })
     };
     let roles: BTreeMap<_, _> = Role::ALL.into_iter().map(identity).collect();
@@ -108,7 +109,8 @@ mod tests {
         write(&layout, &cluster).unwrap();
 
         let text = std::fs::read_to_string(layout.ready_file()).unwrap();
-        let (root, pid) = (layout.root().display(), me.pid);
+        let root = layout.root().display();
+        let pid = me.pid;
         let [one, two] = cluster.nodes.as_slice() else {
             panic!()
         };

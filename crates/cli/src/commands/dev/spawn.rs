@@ -140,7 +140,8 @@ impl Children {
 }
 
 fn spawn(layout: &Layout, id: u64) -> Result<Child, Failure> {
-    let (program, log_path) = (program()?, layout.log_file(id));
+    let program = program()?;
+    let log_path = layout.log_file(id);
     let log = OpenOptions::new().create(true).append(true).open(&log_path);
     let log = log.and_then(|log| Ok((log.try_clone()?, log)));
     let (out, err) = log.map_err(|error| Failure::file("open", &log_path, &error))?;

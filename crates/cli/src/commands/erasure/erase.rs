@@ -349,7 +349,8 @@ impl EraseResult {
         if !self.waits_for_second() {
             return line;
         }
-        let (next, request_id) = (&self.next, printable(&self.request_id));
+        let next = &self.next;
+        let request_id = printable(&self.request_id);
         format!("{line}\na second person must confirm with: {next} '{request_id}'")
     }
 }

@@ -218,7 +218,8 @@ pub(crate) async fn record_document(
     cluster: &Cluster<'_>,
     args: &DocumentArgs,
 ) -> Result<(), Failure> {
-    let (id, evidence) = (args.id, digest_of(&args.evidence)?);
+    let id = args.id;
+    let evidence = digest_of(&args.evidence)?;
     cluster.record_document(id, args.of.into(), evidence).await?;
     output::result(global.output, &json!({"id": id, "recorded": true}), || {
         format!("recorded the document for node {id} in the transparency log")
@@ -281,7 +282,8 @@ pub(crate) async fn record_transfer(
         evidence_sha256: digest_of(&args.evidence)?.to_vec().into(),
     };
     cluster.record_transfer(request).await?;
-    let (country, allowed) = (args.country, args.on != Instrument::None);
+    let country = args.country;
+    let allowed = args.on != Instrument::None;
     output::result(
         global.output,
         &json!({"country": country, "may_read": allowed}),

@@ -132,7 +132,8 @@ async fn withdraw(global: &Global, arguments: WithdrawArgs) -> Result<(), Failur
     let withdrawn = client.withdraw_consent(request).await?;
     let decision = withdrawn.decision.unwrap_or_default();
     let cleanup = withdrawn.cleanup.unwrap_or_default();
-    let (mut json, mut text) = (ending_json(&decision, &cleanup), ending_text(&decision, &cleanup));
+    let mut json = ending_json(&decision, &cleanup);
+    let mut text = ending_text(&decision, &cleanup);
     let waited = match arguments.wait {
         Some(target) => wait(global, &client, &cleanup, target, arguments.timeout).await,
         None => Ok(None),
@@ -182,7 +183,8 @@ async fn wait(
 
 async fn list(global: &Global, subject: String) -> Result<(), Failure> {
     let mut pages = client_for(global, &subject).await?.consent_pages(&subject, 0);
-    let (mut decisions, mut history) = (Vec::new(), Vec::new());
+    let mut decisions = Vec::new();
+    let mut history = Vec::new();
     while let Some(page) = pages.next_page().await? {
         if history.is_empty() {
             decisions = page.decisions;

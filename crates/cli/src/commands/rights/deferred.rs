@@ -15,13 +15,11 @@ use serde_json::Value;
 
 /// Returns all of the tenant's deferred erasures.
 pub(super) async fn list(client: &Client, with_tickets: bool) -> Result<Vec<DeferredErasure>, ClientError> {
-    let (mut request, mut all) = (
-        ListDeferredErasuresRequest {
-            with_tickets,
-            ..Default::default()
-        },
-        Vec::new(),
-    );
+    let mut request = ListDeferredErasuresRequest {
+        with_tickets,
+        ..Default::default()
+    };
+    let mut all = Vec::new();
     loop {
         let page = client.list_deferred_erasures(request.clone()).await?;
         all.extend(page.erasures);

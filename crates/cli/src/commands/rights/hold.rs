@@ -226,7 +226,8 @@ fn hold_text(hold: &Hold) -> String {
         "" => format!("subject {}", hold.subject),
         id => format!("conversation {id}"),
     };
-    let (ground, review) = (spelling(ground(hold)), time_text(hold.review_time.as_ref()));
+    let ground = spelling(ground(hold));
+    let review = time_text(hold.review_time.as_ref());
     let due = if hold.review_due { " (DUE)" } else { "" };
     let line = format!(
         "{}  {target}  {ground}  review {review}{due}  {}",

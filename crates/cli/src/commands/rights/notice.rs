@@ -47,10 +47,8 @@ pub(crate) async fn run(global: &Global, command: NoticeCommand) -> Result<(), F
                 ..Default::default()
             };
             let served = tenant_client(global).await?.get_notice(request).await?;
-            let (notice, facts) = (
-                served.notice.unwrap_or_default(),
-                served.facts.unwrap_or_default(),
-            );
+            let notice = served.notice.unwrap_or_default();
+            let facts = served.facts.unwrap_or_default();
             output::result(global.output, &notice_json(&notice, &facts).into(), || {
                 notice_text(&notice, &facts)
             })
@@ -81,7 +79,8 @@ fn print_shown(global: &Global, shown: &NoticeShown) -> Result<(), Failure> {
     ]);
     insert_time(&mut json, "time_ms", shown.time.as_ref());
     output::result(global.output, &json.into(), || {
-        let (time, purposes) = (time_text(shown.time.as_ref()), shown.purposes.join(", "));
+        let time = time_text(shown.time.as_ref());
+        let purposes = shown.purposes.join(", ");
         printable(&format!(
             "{}  version {}  shown {time}  covers {purposes}",
             shown.notice, shown.version
@@ -123,14 +122,17 @@ fn notice_text(notice: &Notice, facts: &ProcessingFacts) -> String {
     let contacts = contacts.into_iter().filter(|(_, value)| !value.is_empty());
     let mut lines = Vec::from_iter(contacts.map(|(label, value)| format!("{label}: {value}")));
     for purpose in &facts.purposes {
-        let (basis, data) = (spelling(basis(purpose)), purpose.categories.join(", "));
-        let (name, description) = (&purpose.name, &purpose.description);
+        let basis = spelling(basis(purpose));
+        let data = purpose.categories.join(", ");
+        let name = &purpose.name;
+        let description = &purpose.description;
         lines.push(format!(
             "Purpose {name}: {description} (basis: {basis}; data: {data})"
         ));
     }
     for recipient in &facts.recipients {
-        let (name, country) = (&recipient.name, &recipient.country);
+        let name = &recipient.name;
+        let country = &recipient.country;
         lines.push(format!("Recipient {name}: {} ({country})", recipient.description));
     }
     lines.push(format!("Stored in: {}", facts.countries.join(", ")));

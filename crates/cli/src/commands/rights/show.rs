@@ -42,7 +42,8 @@ pub(super) fn decision_text(decision: &PurposeDecision) -> String {
     let time = time_text(decision.time.as_ref());
     let mut line = format!("{}  {}  {time}", decision.purpose, state(decision));
     if !decision.notice.is_empty() {
-        let (notice, version) = (&decision.notice, decision.notice_version);
+        let notice = &decision.notice;
+        let version = decision.notice_version;
         let method = spelling(method(decision));
         line.push_str(&format!("  by {method}, notice {notice} version {version}"));
     }
@@ -160,7 +161,8 @@ pub(super) fn step_json(step: &CaseStep) -> Value {
 
 /// Formats a step of a case as one line of text.
 pub(super) fn step_text(step: &CaseStep) -> String {
-    let (time, kind) = (time_text(step.time.as_ref()), step_kind(step));
+    let time = time_text(step.time.as_ref());
+    let kind = step_kind(step);
     printable(
         format!(
             "{time}  {kind}  by {} {}  {}",
@@ -176,14 +178,16 @@ pub(super) fn case_text(case: &Case) -> String {
         "" => "[ERASED]",
         subject => subject,
     };
-    let (state, due) = (outcome(case).unwrap_or("OPEN"), time_text(case.due_time.as_ref()));
+    let state = outcome(case).unwrap_or("OPEN");
+    let due = time_text(case.due_time.as_ref());
     let extended = match (case.extend_time, case.extended_late) {
         (None, _) => "",
         (Some(_), false) => " (extended)",
         (Some(_), true) => " (extended late)",
     };
     let overdue = if case.overdue { "  OVERDUE" } else { "" };
-    let (id, kind) = (&case.id, kind(case));
+    let id = &case.id;
+    let kind = kind(case);
     let number = match case.file_number.as_str() {
         "" => String::new(),
         number => format!("  file {number}"),

@@ -52,7 +52,8 @@ pub(super) fn run(output: Output, command: AuthorityCommand) -> Result<(), Failu
         );
     }
     let paths = Vec::from_iter(done.files.iter().map(|path| path.display().to_string()));
-    let (id, next) = (done.authority.id(), done.next);
+    let id = done.authority.id();
+    let next = done.next;
     let json = json!({"authority": id, "files": paths, "next": next});
     output::result(output, &json, || {
         format!("authority {id}\nwritten: {}\nnext: {next}", paths.join(" "))
@@ -89,10 +90,8 @@ fn trust(dir: &Path, inventory: &Inventory) -> Result<Done, Failure> {
     let own = replacement::own_dir(dir);
     let authority = Signer::open(&own, &inventory.realm)?;
     // The old certificate stays first, next to its key.
-    let (old, new) = (
-        files::read(&own.join(OLD_CERT))?,
-        files::read(&own.join(CA_CERT))?,
-    );
+    let old = files::read(&own.join(OLD_CERT))?;
+    let new = files::read(&own.join(CA_CERT))?;
     let both = format!("{}\n{new}", old.trim_end());
     Ok(Done {
         files: replacement::run_stage(dir, Stage::Trust, || write_trusted(dir, inventory, &both))?,

@@ -25,7 +25,8 @@ pub(super) const VALIDITY: Validity = Validity {
 
 pub(super) fn run(global: &Global, arguments: &ClientArgs) -> Result<(), Failure> {
     let role = global.role.ok_or_else(|| Failure::usage("--role is missing"))?;
-    let (tenant, recipient) = (global.tenant.as_deref(), arguments.recipient.as_deref());
+    let tenant = global.tenant.as_deref();
+    let recipient = arguments.recipient.as_deref();
     let identity = client_identity(role, tenant, recipient)?;
     let parts: Vec<&str> = [Some(role.name()), tenant, recipient]
         .into_iter()
@@ -53,10 +54,8 @@ pub(super) fn run(global: &Global, arguments: &ClientArgs) -> Result<(), Failure
     let own = client_dir(dir, &name);
     inventory.write_or_remove(dir, &own)?;
     signer.warn_if_outlived(global.output, VALIDITY);
-    let (context, key) = (
-        own.join(CONTEXT).display().to_string(),
-        own.join(KEY).display().to_string(),
-    );
+    let context = own.join(CONTEXT).display().to_string();
+    let key = own.join(KEY).display().to_string();
     let identity = format!("spiffe://{}/{identity}", inventory.realm);
     let json = json!({"name": name, "identity": identity, "context": context, "secrets": [key]});
     output::result(global.output, &json, || {

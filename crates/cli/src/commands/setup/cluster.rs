@@ -20,7 +20,8 @@ const INITIAL_NODES_MAX: usize = 7;
 const OPERATOR: &str = "operator";
 
 pub(super) fn run(output: Output, arguments: ClusterArgs) -> Result<(), Failure> {
-    let (dir, locations) = (arguments.dir, arguments.locations);
+    let dir = arguments.dir;
+    let locations = arguments.locations;
     if locations.len() > INITIAL_NODES_MAX {
         return Err(Failure::usage(format!(
             "a cluster starts with at most {INITIAL_NODES_MAX} nodes"

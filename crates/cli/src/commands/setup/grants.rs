@@ -188,7 +188,8 @@ pub(super) fn configure(own: &Path, old: &Inventory, new: &Inventory) -> Result<
     let ca = tls.get("ca").and_then(Value::as_str).unwrap_or_default();
     let on_machine = files::directory_of(Path::new(ca)).to_owned();
     let [old, new] = [old, new].map(|it| entries(it, &on_machine).map_err(|error| invalid(&error)));
-    let (old, new) = (old?, new?);
+    let old = old?;
+    let new = new?;
     for (entry, is_kept) in old
         .iter()
         .map(|it| (it, false))

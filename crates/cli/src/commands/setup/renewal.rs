@@ -53,7 +53,8 @@ pub(super) fn replace_key(output: Output, dir: &Path, id: u64) -> Result<(), Fai
     node.spki_sha256 = pin(&key);
     inventory.write(dir)?;
     signer.warn_if_outlived(output, NODE_VALIDITY);
-    let (key_path, path) = (key_path.display().to_string(), path.display().to_string());
+    let key_path = key_path.display().to_string();
+    let path = path.display().to_string();
     let days = NODE_VALIDITY.days_after;
     let json = json!({"certificates": [path], "key": key_path, "spki_sha256": pin(&key), "valid_days": days});
     output::result(output, &json, || {

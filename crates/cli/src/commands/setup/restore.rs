@@ -94,7 +94,8 @@ fn read_table(path: &Path) -> Result<Table, Failure> {
 
 /// Returns the settings of an old node that apply to every node.
 fn read_settings(path: &Path, realm: &str) -> Result<Table, Failure> {
-    let (mut old, file) = (read_table(path)?, path.display());
+    let mut old = read_table(path)?;
+    let file = path.display();
     if !old
         .get("realm")
         .and_then(Value::as_str)
@@ -206,10 +207,8 @@ fn configure(inventory: &Inventory, dir: &Path, plan: &Plan, settings: &Table) -
 
 fn report(output: Output, dir: &Path, inventory: &Inventory, plan: &Plan) -> Result<(), Failure> {
     let first = plan.nodes.first().map_or(0, |node| node.id);
-    let (config, word) = (
-        node_dir(dir, first).join(CONFIG),
-        nodes::shell_word(&dir.display().to_string()),
-    );
+    let config = node_dir(dir, first).join(CONFIG);
+    let word = nodes::shell_word(&dir.display().to_string());
     let spread = if plan.nodes.len() > 3 { " --spread" } else { "" };
     let next = format!(
         "copy each node's files to {} on its machine, and delete its node.key here. Then run\n  \

@@ -58,7 +58,8 @@ impl Line {
             head_seq: _,
             read_markers: _,
         } = conversation;
-        let (current, former) = (people(participants), people(former_participants));
+        let current = people(participants);
+        let former = people(former_participants);
         let is_peer = *profile == i32::from(Profile::Peer);
         let is_readable = *content_state == i32::from(ContentState::Ok);
         let listed = current.len() + former.len();

@@ -91,7 +91,8 @@ impl Export {
             page_size: desk_page_size(usize::MAX),
             ..Default::default()
         };
-        let (mut visited, mut start) = (Visited::new()?, None);
+        let mut visited = Visited::new()?;
+        let mut start = None;
         self.summary.inventory = Inventory::read(&self.client).await?;
         self.summary.omitted = Some(0);
         loop {

@@ -25,7 +25,8 @@ pub(super) struct Inventory {
 
 impl Inventory {
     pub(super) async fn read(client: &Client) -> Result<Self, ClientError> {
-        let (mut request, mut values) = (GetInventoryRequest::default(), Vec::<StoredValues>::new());
+        let mut request = GetInventoryRequest::default();
+        let mut values = Vec::<StoredValues>::new();
         loop {
             let page = match client.get_inventory(request.clone()).await {
                 Err(error)
@@ -57,7 +58,8 @@ impl Inventory {
         client: &Client,
         people: BTreeSet<String>,
     ) -> Result<Vec<Link>, ClientError> {
-        let (has_links, mut links) = (self.values.iter().flatten().any(|it| it.kind == LINK), Vec::new());
+        let has_links = self.values.iter().flatten().any(|it| it.kind == LINK);
+        let mut links = Vec::new();
         for visitor in people.into_iter().filter(|it| has_links && !it.is_empty()) {
             let request = GetSubjectRequest {
                 subject: visitor.clone(),

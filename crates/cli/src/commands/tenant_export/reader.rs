@@ -168,7 +168,9 @@ impl Reader<'_> {
             self.client
                 .get_attachment(input::by_id(self.id), attachment_id, self.purpose, offset as u64)
         };
-        let (mut download, mut content, mut resumptions) = (start(0), Vec::new(), 0);
+        let mut download = start(0);
+        let mut content = Vec::new();
+        let mut resumptions = 0;
         loop {
             match download.next().await {
                 Ok(Some(chunk)) => content.extend_from_slice(&chunk),

@@ -42,13 +42,15 @@ impl Spool {
     /// Writes each attachment to its own file.
     pub(super) fn unpack(mut self, directory: &Path) -> io::Result<()> {
         self.file.rewind()?;
-        let (mut reader, mut line) = (BufReader::new(self.file), String::new());
+        let mut reader = BufReader::new(self.file);
+        let mut line = String::new();
         while reader.read_line(&mut line)? > 0 {
             let (size, path) = line
                 .trim_end()
                 .split_once(' ')
                 .ok_or(io::ErrorKind::InvalidData)?;
-            let (size, path) = (size.parse().map_err(io::Error::other)?, directory.join(path));
+            let size = size.parse().map_err(io::Error::other)?;
+            let path = directory.join(path);
             fs::create_dir_all(path.parent().unwrap_or(directory))?;
             let mut options = OpenOptions::new();
             let mut file = options

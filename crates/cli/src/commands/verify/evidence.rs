@@ -58,7 +58,8 @@ pub(crate) fn run(global: &Global, arguments: VerifyEvidenceArgs) -> Result<(), 
     let origin = residency.origin.as_str();
 
     let shown = pack["documents"].as_array().ok_or_else(|| missing("documents"))?;
-    let (mut documents, mut ids) = (Vec::new(), BTreeSet::new());
+    let mut documents = Vec::new();
+    let mut ids = BTreeSet::new();
     for (number, one) in (1_usize..).zip(shown) {
         let failure = |problem: &str| unproved("documents", &format!("document {number}: {problem}"));
         let logged = prove(one, &policy, origin, tenant).map_err(|problem| failure(&problem))?;
@@ -218,7 +219,8 @@ fn proven_text(logged: &Logged<DocumentRecord>) -> String {
             line.push_str(&format!("  {label} {}", time(ms)));
         }
     }
-    let (sha256, index) = (hex(&one.sha256), logged.proof.index());
+    let sha256 = hex(&one.sha256);
+    let index = logged.proof.index();
     format!("  {}\n    SHA-256 {sha256}, log index {index}", printable(&line))
 }
 

@@ -64,7 +64,8 @@ struct Machine {
 
 /// Verifies a token and prints the machine that it identifies.
 pub(crate) fn verify(global: &Global, args: &MachineArgs) -> Result<(), Failure> {
-    let (token, keys) = (files::read(&args.token)?, files::read(&args.keys)?);
+    let token = files::read(&args.token)?;
+    let keys = files::read(&args.keys)?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let machine = verify_token(token.trim(), &keys, (&args.nonce, &args.region), now);
     let machine = machine.map_err(|problem| unproved("machine", &problem))?;

@@ -32,8 +32,10 @@ struct Cluster {
 
 impl Cluster {
     fn start() -> Self {
-        let (runtime, service_state) = (Runtime::new().unwrap(), Arc::new(ErasureScript::default()));
-        let (dir, authority) = (tempfile::tempdir().unwrap(), Authority::new());
+        let runtime = Runtime::new().unwrap();
+        let service_state = Arc::new(ErasureScript::default());
+        let dir = tempfile::tempdir().unwrap();
+        let authority = Authority::new();
         let (address, incoming) = runtime.block_on(authority.listen());
         runtime.spawn(
             tonic::transport::Server::builder()

@@ -17,7 +17,8 @@ fn archive(name: &str, content: impl io::Read, declared_bytes: u32) -> Vec<u8> {
     let mut data = Vec::new();
     encoder.read_to_end(&mut data).unwrap();
     let words = |words: &[u32]| Vec::from_iter(words.iter().flat_map(|word| word.to_le_bytes()));
-    let (crc, data_bytes) = (encoder.get_ref().crc().sum(), data.len() as u32);
+    let crc = encoder.get_ref().crc().sum();
+    let data_bytes = data.len() as u32;
     // The version, flags, method, time and date, and after the sizes the lengths of the name and of extra fields.
     let fields = [
         &[20, 0, 0, 0, 8, 0, 0, 0, 33, 0][..],
@@ -42,7 +43,8 @@ fn directory(cluster: &Cluster, files: &[(&str, &str)]) -> PathBuf {
 #[test]
 fn a_directory_is_read_and_its_other_files_are_named() {
     let cluster = Cluster::start();
-    let (a, b) = (chat("a", 2), chat("b", 1));
+    let a = chat("a", 2);
+    let b = chat("b", 1);
     let export = directory(
         &cluster,
         &[
@@ -96,7 +98,8 @@ fn an_input_without_a_conversation_causes_a_warning() {
 #[test]
 fn a_compressed_archive_is_read() {
     let cluster = Cluster::start();
-    let (path, text) = (cluster.dir.path().join("export.zip"), chat("a", 40));
+    let path = cluster.dir.path().join("export.zip");
+    let text = chat("a", 40);
     fs::write(&path, archive("a.jsonl", text.as_bytes(), text.len() as u32)).unwrap();
     assert_eq!(cluster.counts(&path, &[]), [1, 40, 0, 0]);
 }

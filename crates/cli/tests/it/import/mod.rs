@@ -31,8 +31,10 @@ struct Cluster {
 
 impl Cluster {
     fn start() -> Self {
-        let (runtime, store) = (Runtime::new().unwrap(), Arc::new(Store::default()));
-        let (dir, authority) = (tempfile::tempdir().unwrap(), Authority::new());
+        let runtime = Runtime::new().unwrap();
+        let store = Arc::new(Store::default());
+        let dir = tempfile::tempdir().unwrap();
+        let authority = Authority::new();
         let (address, incoming) = runtime.block_on(authority.listen());
         let service =
             ChatServiceServer::new(Chat(Arc::clone(&store))).max_decoding_message_size(8 * 1024 * 1024);

@@ -304,7 +304,9 @@ impl ChatService for Chat {
         &self,
         request: Request<Streaming<PutAttachmentRequest>>,
     ) -> RpcResult<PutAttachmentResponse> {
-        let (mut stream, mut attachment_id, mut bytes) = (request.into_inner(), String::new(), Vec::new());
+        let mut stream = request.into_inner();
+        let mut attachment_id = String::new();
+        let mut bytes = Vec::new();
         while let Some(next) = stream.message().await? {
             match next.content.unwrap() {
                 put_attachment_request::Content::Header(header) => attachment_id = header.request_id,

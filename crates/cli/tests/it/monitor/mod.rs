@@ -108,7 +108,8 @@ fn signed(entries: &[String]) -> String {
 
 /// Returns a checkpoint signed by `key`, and cosigned by the witness if `time_s` is given.
 fn signed_by(key: &LogKey, time_s: Option<u64>, entries: &[String]) -> String {
-    let (size, root) = (entries.len() as u64, root_of(leaves(entries)));
+    let size = entries.len() as u64;
+    let root = root_of(leaves(entries));
     let checkpoint = Checkpoint::new(ORIGIN, size, root, Vec::new()).unwrap();
     let mut lines = vec![key.sign(&checkpoint).unwrap()];
     lines.extend(time_s.map(|time_s| witness().cosign(&checkpoint, time_s).unwrap()));
@@ -134,7 +135,8 @@ fn write_log(dir: &Path, entries: &[String]) {
 
 /// Returns a genesis entry followed by the admission of these nodes.
 fn log(nodes: &[u64]) -> Vec<String> {
-    let (hash, realm) = (STANDARD.encode([1; 32]), STANDARD.encode([7; 16]));
+    let hash = STANDARD.encode([1; 32]);
+    let realm = STANDARD.encode([7; 16]);
     let key = STANDARD.encode(key().verifier().public_key());
     let genesis = format!(
         r#"{{"attempt":1,"epoch":0,"holders":[1],"log_key":"{key}","realm":"{realm}","root_commit":"{hash}","t":"eunoe/genesis@v1","threshold":1}}"#
@@ -156,10 +158,8 @@ fn grant_to_unadmitted_node() -> String {
 /// An entry in which the log's first key names its successor.
 fn next_key_entry(next: &LogKey) -> String {
     let next = STANDARD.encode(next.verifier().public_key());
-    let (head, tail) = (
-        format!(r#"{{"epoch":0,"key":"{next}","#),
-        r#""t":"eunoe/log-key@v1"}"#,
-    );
+    let head = format!(r#"{{"epoch":0,"key":"{next}","#);
+    let tail = r#""t":"eunoe/log-key@v1"}"#;
     let unsigned = format!("{head}{tail}");
     let sig = Attester::from_seed(&[1; 32]).sign(Statement::NextLogKey, &[7; 16], unsigned.as_bytes());
     format!(r#"{head}"sig":"{}",{tail}"#, STANDARD.encode(sig))
@@ -246,9 +246,8 @@ fn alarm_overflow_does_not_hide_a_fork() {
 
 #[test]
 fn fetch_never_mixes_two_logs_in_one_copy() {
-    let (auditor, until) = (AuditorDir::new(), |node: u64| {
-        log(&(1..node).collect::<Vec<u64>>())
-    });
+    let auditor = AuditorDir::new();
+    let until = |node: u64| log(&(1..node).collect::<Vec<u64>>());
     let shown = auditor.0.path().join("shown");
     let _node = shown::serve_log(&shown, auditor.0.path());
     let fetch = |entries: &[String]| {
@@ -272,9 +271,8 @@ fn fetch_never_mixes_two_logs_in_one_copy() {
 
 #[test]
 fn fetch_only_extends_a_copy_consistently() {
-    let (auditor, until) = (AuditorDir::new(), |node: u64| {
-        log(&(1..node).collect::<Vec<u64>>())
-    });
+    let auditor = AuditorDir::new();
+    let until = |node: u64| log(&(1..node).collect::<Vec<u64>>());
     let shown = auditor.0.path().join("shown");
     let _node = shown::serve_log(&shown, auditor.0.path());
     let fetch = |more: &[&str]| {
@@ -314,7 +312,8 @@ fn fetch_only_extends_a_copy_consistently() {
 #[test]
 fn rejected_checkpoint_is_a_fork_if_any_log_key_signed_it() {
     let with_nodes = |nodes: &[u64]| [log(nodes), vec![next_key_entry(&key_of(2))]].concat();
-    let (entries, other) = (with_nodes(&[1, 2]), with_nodes(&[1, 3]));
+    let entries = with_nodes(&[1, 2]);
+    let other = with_nodes(&[1, 3]);
     for (seed, is_of_log) in [(1, true), (2, true), (3, false)] {
         let auditor = AuditorDir::with_witness();
         auditor.copy(&entries, &signed_by(&key_of(2), Some(1), &entries));
@@ -331,7 +330,8 @@ fn rejected_checkpoint_is_a_fork_if_any_log_key_signed_it() {
 
 #[test]
 fn verdict_includes_cosignature_times_and_checks_max_age() {
-    let (auditor, entries) = (AuditorDir::with_witness(), log(&[1]));
+    let auditor = AuditorDir::with_witness();
+    let entries = log(&[1]);
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
     let signed_s = now.as_secs() - 10_000;
     auditor.copy(&entries, &signed_by(&key(), Some(signed_s), &entries));

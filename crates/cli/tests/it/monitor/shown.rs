@@ -60,7 +60,8 @@ impl AuditService for LogServer {
 
 /// Serves the log until the runtime is dropped, and writes an auditor's context to `context_dir`.
 pub(crate) fn serve_log(log: &Path, context_dir: &Path) -> Runtime {
-    let (runtime, authority) = (Runtime::new().unwrap(), Authority::new());
+    let runtime = Runtime::new().unwrap();
+    let authority = Authority::new();
     let (address, incoming) = runtime.block_on(authority.listen());
     runtime.spawn(
         tonic::transport::Server::builder()

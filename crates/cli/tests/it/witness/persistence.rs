@@ -65,7 +65,8 @@ fn issued_cosignatures_survive_a_kill_at_any_moment() {
 #[test]
 fn temporarily_unconfigured_log_keeps_its_head() {
     let temp_dir = tempfile::tempdir().unwrap();
-    let (log, other) = (Log::new(ORIGIN), Log::new("other.example"));
+    let log = Log::new(ORIGIN);
+    let other = Log::new("other.example");
     let witness = Witness::start(temp_dir.path(), &[&log]);
     log.request_cosignature(&witness.client(), 300).unwrap();
     witness.terminate();

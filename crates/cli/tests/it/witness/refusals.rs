@@ -107,7 +107,8 @@ fn smaller_unknown_or_forged_checkpoints_get_the_right_status() {
     let forged = AddCheckpoint::new(300, log.prove(300, 301).unwrap(), signed).unwrap();
     assert_eq!(witness.post(&forged.to_string()).status, 403);
     // The log's signature over a different checkpoint.
-    let (line, text) = (log.signed(300), log.signed(301).to_string());
+    let line = log.signed(300);
+    let text = log.signed(301).to_string();
     let line = line.note().signatures()[0].clone();
     let signed = SignedCheckpoint::new(log.checkpoint(301), vec![line]).unwrap();
     assert_ne!(signed.to_string(), text);

@@ -47,7 +47,8 @@ pub(super) fn answers(chat: &Chat, request: TailConversationsRequest) -> Vec<Ans
 }
 
 fn play(chat: &Chat, subscription: Subscription) -> Vec<Answer> {
-    let (feeds, id) = (&chat.state.feeds, subscription.id);
+    let feeds = &chat.state.feeds;
+    let id = subscription.id;
     let start = start_of(subscription.tail.unwrap());
     let mut subscribed = feeds.subscribed.lock().unwrap();
     let mut scripts = feeds.scripts.lock().unwrap();

@@ -204,7 +204,8 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) async fn start(nodes: usize) -> Self {
-        let (state, authority) = (Arc::new(State::default()), Authority::new());
+        let state = Arc::new(State::default());
+        let authority = Authority::new();
         let erasure_script = Arc::new(erasure::ErasureScript::default());
         let mut endpoints = Vec::new();
         for _ in 0..nodes {
@@ -214,7 +215,8 @@ impl Cluster {
                 address: address.clone(),
             });
             let erasures = ErasureServiceServer::new(erasure::Erasures(Arc::clone(&erasure_script)));
-            let (gate, counted) = (Arc::clone(&state), Arc::clone(&state));
+            let gate = Arc::clone(&state);
+            let counted = Arc::clone(&state);
             let incoming = incoming.inspect(move |_| *counted.connections.lock().unwrap() += 1);
             tokio::spawn(
                 tonic::transport::Server::builder()

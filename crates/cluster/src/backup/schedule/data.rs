@@ -42,7 +42,8 @@ impl Attempt {
 
 impl Backups {
     pub(super) async fn save_scheduled_data(&self, own: UploadId) -> ApiResult<()> {
-        let (groups, shards) = (&self.parts.groups, self.settled_shards().await?);
+        let groups = &self.parts.groups;
+        let shards = self.settled_shards().await?;
         let (base, upload, created) = self.start_scheduled(KIND, own).await?;
         let previous = base
             .set
@@ -83,7 +84,8 @@ impl Backups {
     /// Returns the nodes to ask for a group, in order. Each replica has other files, so the last one is asked first,
     /// and alone for as long as another would need for the whole group.
     fn uploaders(&self, attempt: &Attempt, group: GroupId) -> Vec<NodeId> {
-        let (own, nodes) = (self.parts.node, self.parts.groups.nodes_of(group));
+        let own = self.parts.node;
+        let nodes = self.parts.groups.nodes_of(group);
         let is_holder = |node: &NodeId| nodes.as_ref().is_none_or(|nodes| nodes.is_holder(*node));
         let last = attempt.base.part(group).filter(|(_, it)| is_holder(&it.node));
         let mut all = Vec::from_iter(last.map(|(_, it)| it.node));
@@ -124,7 +126,9 @@ impl Backups {
         group: GroupId,
         node: NodeId,
     ) -> ApiResult<Result<(Part, SharedPart), String>> {
-        let (own, base, upload) = (self.parts.node, &attempt.base, attempt.upload);
+        let own = self.parts.node;
+        let base = &attempt.base;
+        let upload = attempt.upload;
         let request = UploadPartRequest {
             group: group.0,
             name: Header::name_of(attempt.created, own),

@@ -29,7 +29,8 @@ pub async fn run(backups: Arc<Backups>) -> Result<(), NodeError> {
     let Some(interval) = backups.parts.interval else {
         return Ok(());
     };
-    let (mut round, mut pruned_epoch) = (0u64, None);
+    let mut round = 0u64;
+    let mut pruned_epoch = None;
     loop {
         let started = Instant::now();
         let Some(own) = backups.own_term()? else {
@@ -158,7 +159,9 @@ impl Backups {
 
     /// Saves the key trees, unless the newest set has them as they are.
     pub(super) async fn save_scheduled_keys(&self, own: UploadId) -> ApiResult<CreatedBackup> {
-        let (kind, group, node) = (BackupSetKind::Keys, GroupId::CONTROL, self.parts.node);
+        let kind = BackupSetKind::Keys;
+        let group = GroupId::CONTROL;
+        let node = self.parts.node;
         let _one_at_a_time = self.last_keys.lock().await;
         let (base, upload, created) = self.start_scheduled(kind, own).await?;
         let (epoch, pinned) = self.pin_keys().await?;
@@ -170,7 +173,8 @@ impl Backups {
                 && base.carried(group).is_some()
         };
         if let Some(set) = base.set.as_ref().filter(is_current) {
-            let (header, written) = (set.header, WrittenBackupSet::of(set.clone()));
+            let header = set.header;
+            let written = WrittenBackupSet::of(set.clone());
             return Ok(CreatedBackup { header, written });
         }
         let stored = base.stored_by(node);
@@ -216,7 +220,8 @@ impl Backups {
         let Some((genesis, export)) = self.control().with_view(read)?? else {
             return Ok(());
         };
-        let (destination, now) = (&self.destination, self.parts.groups.clock().expiry_time());
+        let destination = &self.destination;
+        let now = self.parts.groups.clock().expiry_time();
         let (keys, sent) = self.contents(BackupSetKind::Keys, own).await?;
         let Some(kept_keys) = retention::kept_keys(&keys.headers(), (genesis.incarnation, export), now)
         else {

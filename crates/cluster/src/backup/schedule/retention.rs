@@ -30,10 +30,8 @@ pub(super) fn kept_keys(
     (incarnation, export): (Incarnation, ExportRow),
     now: TimeMs,
 ) -> Option<Vec<Header>> {
-    let (epoch, exported) = (
-        |set: &Header| (set.incarnation, set.epoch),
-        (incarnation, export.epoch),
-    );
+    let epoch = |set: &Header| (set.incarnation, set.epoch);
+    let exported = (incarnation, export.epoch);
     let usable = Vec::from_iter(keys.iter().copied().filter(|set| epoch(set) >= exported));
     let newest_exported = usable.iter().rfind(|set| epoch(set) == exported)?;
     let recorded = usable.iter().filter(|set| set.created == export.time);
@@ -84,7 +82,8 @@ mod tests {
 
     #[test]
     fn twenty_days_leave_two_hours_of_minutes_two_days_of_hours_and_fourteen_days() {
-        let (mut data, last) = (Vec::new(), 20 * 1_440 + 30);
+        let mut data = Vec::new();
+        let last = 20 * 1_440 + 30;
         for minute in 0..=last {
             data.push(set(minute, 0));
             if minute % 10 == 0 {
@@ -93,17 +92,16 @@ mod tests {
                 data.retain(|set| kept.contains(&set.control_index));
             }
         }
-        let (hours, days) = (
-            (18 * 24 + 1..=20 * 24).map(|it| it * 60),
-            (7..=20).map(|it| it * 1_440),
-        );
+        let hours = (18 * 24 + 1..=20 * 24).map(|it| it * 60);
+        let days = (7..=20).map(|it| it * 1_440);
         let expected = (last - 119..=last).chain(hours).chain(days);
         assert_eq!(minutes(data), expected.collect());
     }
 
     #[test]
     fn the_newest_pair_that_can_be_restored_is_kept_at_any_age() {
-        let (now, incarnation) = (TimeMs(100 * DAY_MS), Incarnation(2));
+        let now = TimeMs(100 * DAY_MS);
+        let incarnation = Incarnation(2);
         let keys = [set(1, 4), set(2, 5), set(3, 5), set(4, 5), set(7, 6), set(9, 6)];
         let export = |epoch| ExportRow {
             epoch,

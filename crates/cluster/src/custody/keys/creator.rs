@@ -66,7 +66,8 @@ impl Creator {
 }
 
 async fn run(groups: Arc<Groups>, mut waiting: RoundReceiver<Pending>, tasks: TaskTracker) {
-    let (mut ready, mut turn) = (Vec::<Pending>::new(), Turn::default());
+    let mut ready = Vec::<Pending>::new();
+    let mut turn = Turn::default();
     while let Some(next) = waiting.collect(turn, &mut ready, COMMAND_KEYS).await {
         turn = next;
         if ready.is_empty() {
@@ -96,7 +97,8 @@ async fn propose(
             .flat_map(|pending| &pending.keys)
             .map(PreparedKey::as_new_key),
     );
-    let (count, time) = (keys.len(), env::now());
+    let count = keys.len();
+    let time = env::now();
     let command = Command::CreateKeys { time, keys }.encode();
     outcomes(&groups.propose_control_in(turn, command.into()).await?, count)
 }

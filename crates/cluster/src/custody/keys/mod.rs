@@ -282,7 +282,8 @@ impl Keys {
                 let Ok(person) = Name::Subject(tenant, subject).prepare(keys, view)? else {
                     return Ok(None);
                 };
-                let (kid, mut all) = (person.kid, vec![person]);
+                let kid = person.kid;
+                let mut all = vec![person];
                 let purposes = grants.iter().map(|grant| Name::Purpose(tenant, kid, grant));
                 for name in [Name::Conversation(tenant, Some(kid), reference)]
                     .into_iter()
@@ -411,7 +412,8 @@ impl Name<'_> {
         keys: &Unsealed,
         view: &dyn StateView,
     ) -> Result<Result<PreparedKey, Kid>, KeyringError> {
-        let (now, entropy) = (env::now(), &mut SystemEntropy);
+        let now = env::now();
+        let entropy = &mut SystemEntropy;
         match self {
             Self::Tenant(id) => keys.new_tenant(view, id, now, entropy),
             Self::Subject(tenant, subject) => keys.new_subject(view, tenant, subject, now, entropy),

@@ -180,7 +180,8 @@ impl Followed {
             ReceiverStream::new(sent).boxed(),
             OPEN_TIMEOUT,
         );
-        let (mut responses, mut heard) = (opened.await.ok()?, Instant::now());
+        let mut responses = opened.await.ok()?;
+        let mut heard = Instant::now();
         loop {
             let has_unsent = !self.lock().unsent.is_empty();
             tokio::select! {

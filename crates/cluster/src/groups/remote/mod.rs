@@ -61,7 +61,8 @@ impl RemoteGroup {
         peers: Peers,
         parts: &RemoteParts,
     ) -> Self {
-        let (directory, placed) = (parts.directory.clone(), table.clone());
+        let directory = parts.directory.clone();
+        let placed = table.clone();
         let nodes = move || {
             let may_store = |node: &NodeId| {
                 !directory.is_recovery_holder(*node) && directory.get(*node).is_some_and(|it| it.may_join(id))
@@ -178,7 +179,8 @@ impl RemoteGroup {
 
     /// Sends a command to the presumed leader, and then to the leader that it names.
     pub(super) async fn forward(&self, command: Bytes, timeout: impl Fn() -> Duration) -> ProposeOutcome {
-        let (replicas, mut outcome) = (&self.reader.replicas, ProposeOutcome::Unreachable);
+        let replicas = &self.reader.replicas;
+        let mut outcome = ProposeOutcome::Unreachable;
         for _ in 0..2 {
             let Some(to) = replicas.leader().or_else(|| replicas.choose(false, &[])) else {
                 break;

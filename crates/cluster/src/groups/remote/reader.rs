@@ -93,7 +93,8 @@ impl Reader {
             ..self.request()
         };
         let (node, response) = self.call(&request, limit).await?;
-        let (mut answers, mut kids) = (Vec::new(), BTreeSet::new());
+        let mut answers = Vec::new();
+        let mut kids = BTreeSet::new();
         for (answer, named) in queries
             .iter()
             .zip(&response.answers)
@@ -135,8 +136,9 @@ impl Reader {
             (node, self.calls.query(node, request.clone(), limit).await)
         };
         let attempts = async {
-            let (mut in_flight, mut busy, mut failed) =
-                (FuturesUnordered::new(), Vec::new(), BTreeSet::new());
+            let mut in_flight = FuturesUnordered::new();
+            let mut busy = Vec::new();
+            let mut failed = BTreeSet::new();
             loop {
                 if let Some(node) = self.replicas.choose(request.barrier, &busy) {
                     busy.push(node);

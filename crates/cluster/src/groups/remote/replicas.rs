@@ -53,7 +53,8 @@ impl Replicas {
     /// Returns the best replica that is not `busy`. This node comes after the others, and those that failed come
     /// last, in the order of their failures.
     pub(super) fn choose(&self, prefers_leader: bool, busy: &[NodeId]) -> Option<NodeId> {
-        let (mut nodes, mut known) = ((self.nodes)(), self.lock());
+        let mut nodes = (self.nodes)();
+        let mut known = self.lock();
         known.failed.retain(|_, since| since.elapsed() < AVOID);
         known.turn = known.turn.wrapping_add(self.takes_turns.into());
         let first = known.turn.checked_rem(nodes.len())?;

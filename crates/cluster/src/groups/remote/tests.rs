@@ -191,7 +191,8 @@ async fn malformed_answer_fails_one_call_and_the_next_goes_elsewhere() {
 
 #[tokio::test(start_paused = true)]
 async fn each_new_stream_reports_the_conversations_that_still_have_a_subscription() {
-    let ((reader, peers), followed) = (reader([Peer::At(6); 3]), Followed::default());
+    let (reader, peers) = reader([Peer::At(6); 3]);
+    let followed = Followed::default();
     let other = ConversationId([8; 16]);
     [CHAT, CHAT, other].into_iter().for_each(|id| followed.add(id));
     let (woken, mut wakes) = mpsc::unbounded_channel();

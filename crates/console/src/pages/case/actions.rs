@@ -138,7 +138,8 @@ pub(crate) async fn restrict(visit: &Visit) -> Result<Reply, Problem> {
 }
 
 pub(super) fn close_form(visit: &Visit, state: &State) -> Markup {
-    let (case, id) = (&state.case, hidden("id", &state.case.id));
+    let case = &state.case;
+    let id = hidden("id", &state.case.id);
     let outcomes = [
         (CaseOutcome::Fulfilled, "Fulfilled"),
         (CaseOutcome::Refused, "Refused"),
@@ -186,7 +187,8 @@ pub(crate) async fn extend(visit: &Visit) -> Result<Reply, Problem> {
 }
 
 pub(crate) async fn close(visit: &Visit) -> Result<Reply, Problem> {
-    let (query, id) = (&visit.query, visit.query.id()?);
+    let query = &visit.query;
+    let id = visit.query.id()?;
     let request = CloseCaseRequest {
         case_id: id.to_owned(),
         outcome: query.number("outcome")?,

@@ -22,10 +22,8 @@ pub(crate) async fn preview(visit: &Visit) -> Result<Markup, Problem> {
             "nothing is stored under this reference, so there is nothing to erase",
         ));
     }
-    let (stored, linked) = (
-        person.stored.unwrap_or_default(),
-        person.status.unwrap_or_default().linked_visitors,
-    );
+    let stored = person.stored.unwrap_or_default();
+    let linked = person.status.unwrap_or_default().linked_visitors;
     let recipients = Vec::from_iter(
         person
             .facts

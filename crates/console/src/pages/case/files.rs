@@ -22,7 +22,8 @@ fn export_request(case: &Case, subject: String) -> ExportSubjectRequest {
 }
 
 pub(crate) async fn export(visit: &Visit) -> Result<Reply, Problem> {
-    let (client, language) = (visit.client().await?, visit.query.language().unwrap_or_default());
+    let client = visit.client().await?;
+    let language = visit.query.language().unwrap_or_default();
     let (case, subject) = named_subject(visit, &client).await?;
     download::export(
         &visit.console.staff_exports,
@@ -72,9 +73,11 @@ pub(crate) async fn confirmation(visit: &Visit) -> Result<(String, String), Prob
 
 /// Returns one archive with the letter and all that it encloses.
 pub(crate) async fn answer(visit: &Visit) -> Result<Reply, Problem> {
-    let (client, language) = (visit.client().await?, visit.query.language().unwrap_or_default());
-    let (mut state, mut archive, mut enclosed) =
-        (State::read(visit, &client).await?, download::empty(), Vec::new());
+    let client = visit.client().await?;
+    let language = visit.query.language().unwrap_or_default();
+    let mut state = State::read(visit, &client).await?;
+    let mut archive = download::empty();
+    let mut enclosed = Vec::new();
     if state.case.close_time.is_none() && !state.is_confirmed() {
         return Err(Problem::not_now("confirm the identity or close the case first"));
     }
@@ -109,7 +112,8 @@ async fn erasure_files(
     client: &Client,
     state: &State,
 ) -> Result<(Option<Progress>, Vec<Enclosure>), Problem> {
-    let (mut progress, mut files) = (state.progress(client).await?, Vec::new());
+    let mut progress = state.progress(client).await?;
+    let mut files = Vec::new();
     if let Some(Progress::Started(erasure, recipients)) = &mut progress {
         let mut add = |about, extension: &str, text: String| {
             let name = format!("{}.{extension}", erasure.id);

@@ -25,7 +25,8 @@ use state::{State, kept_ticket};
 pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
     let client = visit.client().await?;
     let state = State::read(visit, &client).await?;
-    let (case, progress) = (&state.case, state.progress(&client).await?);
+    let case = &state.case;
+    let progress = state.progress(&client).await?;
     let is_open = case.close_time.is_none();
     let erased = match &progress {
         Some(Progress::Started(started, _)) => {
@@ -133,7 +134,8 @@ fn answer(visit: &Visit, state: &State, progress: Option<&Progress>) -> Markup {
 }
 
 fn acts(visit: &Visit, state: &State) -> Markup {
-    let (case, id) = (&state.case, hidden("id", &state.case.id));
+    let case = &state.case;
+    let id = hidden("id", &state.case.id);
     let article = if case.kind() == CaseKind::Portability {
         "what the person provided (Art. 20)"
     } else {

@@ -47,7 +47,8 @@ pub(crate) fn apply(txn: &mut Txn<'_>, command: &AuditCommand) -> Result<Answer,
 
 /// The leaf lets a verifier distinguish expired batches from missing ones.
 fn expire(txn: &mut Txn<'_>, before: TimeMs) -> Result<(), Fault> {
-    let (oldest, mut last) = (audit_batches(txn, 0, EXPIRED_MAX)?, None);
+    let oldest = audit_batches(txn, 0, EXPIRED_MAX)?;
+    let mut last = None;
     for (leaf, _) in oldest.into_iter().take_while(|(_, batch)| batch.time < before) {
         txn.delete(AuditBatch::key(leaf));
         last = Some(leaf);

@@ -73,7 +73,8 @@ impl AuditHead {
     pub(crate) fn decode(value: &[u8]) -> Result<Self, DecodeError> {
         let mut d = Decoder::new(value);
         known_format(&mut d)?;
-        let (number, digest) = (d.varint()?, d.array()?);
+        let number = d.varint()?;
+        let digest = d.array()?;
         d.finish().map(|()| Self { number, digest })
     }
 }

@@ -137,7 +137,8 @@ impl Sharing {
 
     /// Returns the number of sub-keys: one for each set of `threshold - 1` holders.
     pub(crate) fn sub_keys(&self) -> usize {
-        let (count, missed) = (self.holders.len(), usize::from(self.threshold).saturating_sub(1));
+        let count = self.holders.len();
+        let missed = usize::from(self.threshold).saturating_sub(1);
         (0..missed).fold(1, |product, taken| product * (count - taken) / (taken + 1))
     }
 

@@ -118,7 +118,8 @@ impl StartEpoch {
     }
 
     pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        let (epoch, attempt) = (d.varint()?, d.varint_u32()?);
+        let epoch = d.varint()?;
+        let attempt = d.varint_u32()?;
         let (keys, pages) = decode_pending(d)?;
         let recipients = d.list(limits::HOLDERS_MAX, Process::decode)?;
         Ok(Self {

@@ -194,7 +194,8 @@ pub fn purged_erasures(
         rows_max,
         bytes_max: usize::MAX,
     })?;
-    let (mut purged, mut last) = (Vec::new(), None);
+    let mut purged = Vec::new();
+    let mut last = None;
     for (key, row) in &rows {
         let id = ErasureId(kid_of(key)?.0);
         if ErasureRow::decode(row)?.purged.is_some() {

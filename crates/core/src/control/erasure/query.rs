@@ -233,7 +233,8 @@ pub fn destruction_is_due(view: &dyn StateView) -> Result<bool, Fault> {
         let row = prefixed(view, &[table], 1)?.pop();
         row.map(|(key, _)| last_epoch_of(&key)).transpose()
     };
-    let (rekeyed, destroyed) = (first(table::REKEYED)?, first(table::DESTROYED)?);
+    let rekeyed = first(table::REKEYED)?;
+    let destroyed = first(table::DESTROYED)?;
     if rekeyed.is_none() && destroyed.is_none() {
         return Ok(false);
     }

@@ -109,14 +109,16 @@ pub(super) fn generation(pass: &mut Pass, view: &dyn StateView, value: &[u8]) ->
 }
 
 pub(super) fn swept(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Result<(), Unchecked> {
-    let (leaf, generation) = (leaf_of(key)?, u32::from_be_bytes(part(key, 5)?));
+    let leaf = leaf_of(key)?;
+    let generation = u32::from_be_bytes(part(key, 5)?);
     let in_use = generation == generation_of(view, leaf)? || is_prepared(view, leaf, generation)?;
     pass.expect(!in_use, Rule::PageGenerations);
     Ok(())
 }
 
 pub(super) fn leaf_row(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Result<(), Unchecked> {
-    let (leaf, generation) = (leaf_of(key)?, u32::from_be_bytes(part(key, 5)?));
+    let leaf = leaf_of(key)?;
+    let generation = u32::from_be_bytes(part(key, 5)?);
     let known = generation == generation_of(view, leaf)?
         || is_prepared(view, leaf, generation)?
         || row_exists(view, &sweep_key(leaf.0, leaf.1, generation))?;
@@ -166,10 +168,8 @@ pub(super) fn share_keys(pass: &mut Pass, view: &dyn StateView, value: &[u8]) ->
 
 pub(super) fn root(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {
     let row = RootRow::decode(value)?;
-    let (epoch, attempt) = (
-        u64::from_be_bytes(part(key, 0)?),
-        u64::from_be_bytes(part(key, 8)?),
-    );
+    let epoch = u64::from_be_bytes(part(key, 0)?);
+    let attempt = u64::from_be_bytes(part(key, 8)?);
     let Some(now) = epoch_row(view)? else {
         return Ok(());
     };

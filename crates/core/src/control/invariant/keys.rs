@@ -84,7 +84,8 @@ pub(super) fn child(
     key: &[u8],
     value: &[u8],
 ) -> Result<(), Unchecked> {
-    let (parent, child) = (Kid(part(key, 0)?), Kid(part(key, 16)?));
+    let parent = Kid(part(key, 0)?);
+    let child = Kid(part(key, 16)?);
     let known = match value == ADOPTED {
         true => row_exists(view, &adopter_key(&child, &parent))?,
         false => key_row(view, &child)?.is_some_and(|row| row.parent == Some(parent)),
@@ -94,7 +95,8 @@ pub(super) fn child(
 }
 
 pub(super) fn fenced(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Result<(), Unchecked> {
-    let (at, kid) = (u64::from_be_bytes(part(key, 0)?), Kid(part(key, 8)?));
+    let at = u64::from_be_bytes(part(key, 0)?);
+    let kid = Kid(part(key, 8)?);
     let state = key_row(view, &kid)?.map(|row| row.state);
     let is_fenced = matches!(state, Some(KeyState::Fenced { index, .. }) if index == at);
     pass.expect(is_fenced, Rule::KeyStates);
@@ -169,7 +171,8 @@ pub(super) fn erasure_of(
     key: &[u8],
     value: &[u8],
 ) -> Result<(), Unchecked> {
-    let (tenant, number) = (Kid(part(key, 0)?), u64::from_be_bytes(part(key, 16)?));
+    let tenant = Kid(part(key, 0)?);
+    let number = u64::from_be_bytes(part(key, 16)?);
     let id = ErasureId::try_from(value).map_err(|_| DecodeError::Truncated)?;
     let row = erasure_row(view, &id)?;
     let named = row.is_some_and(|row| (row.tenant, row.number) == (tenant, number));
@@ -182,7 +185,8 @@ pub(super) fn erasure_of(
 }
 
 pub(super) fn expand(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Result<(), Unchecked> {
-    let (id, parent) = (ErasureId(part(key, 0)?), Kid(part(key, 16)?));
+    let id = ErasureId(part(key, 0)?);
+    let parent = Kid(part(key, 16)?);
     let expanding = erasure_row(view, &id)?.is_some_and(|row| row.expanding > 0);
     let state = key_row(view, &parent)?.map(|row| row.state);
     let belongs = matches!(state, Some(KeyState::Fenced { erasure, .. }) if erasure == id);
@@ -191,7 +195,8 @@ pub(super) fn expand(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Resul
 }
 
 pub(super) fn of_erasure(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Result<(), Unchecked> {
-    let (id, kid) = (ErasureId(part(key, 0)?), Kid(part(key, 16)?));
+    let id = ErasureId(part(key, 0)?);
+    let kid = Kid(part(key, 16)?);
     let state = key_row(view, &kid)?.map(|row| row.state);
     let belongs = matches!(state, Some(KeyState::Fenced { erasure, .. }) if erasure == id);
     pass.expect(belongs, Rule::KeyStates);
@@ -229,7 +234,8 @@ pub(super) fn superseded(
 }
 
 pub(super) fn rekeyed(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Result<(), Unchecked> {
-    let (last, id) = (u64::from_be_bytes(part(key, 0)?), ErasureId(part(key, 8)?));
+    let last = u64::from_be_bytes(part(key, 0)?);
+    let id = ErasureId(part(key, 8)?);
     let state = erasure_row(view, &id)?.map(|row| row.state);
     let waits = matches!(state, Some(ErasureState::Rekeyed { epoch, .. }) if epoch == last);
     pass.expect(waits, Rule::ErasureStates);
@@ -237,7 +243,8 @@ pub(super) fn rekeyed(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Resu
 }
 
 pub(super) fn destroyed(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Result<(), Unchecked> {
-    let (last, id) = (u64::from_be_bytes(part(key, 0)?), ErasureId(part(key, 8)?));
+    let last = u64::from_be_bytes(part(key, 0)?);
+    let id = ErasureId(part(key, 8)?);
     let state = erasure_row(view, &id)?.map(|row| row.state);
     let waits = matches!(state, Some(ErasureState::Destroyed { epoch, full: None, .. }) if epoch == last);
     pass.expect(waits, Rule::ErasureStates);

@@ -176,7 +176,8 @@ pub(super) fn key(pass: &mut Pass, view: &dyn StateView, row: &LogKeyRow) -> Res
 pub(super) fn summary(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Result<(), Unchecked> {
     let logged = SummaryRow::decode(value)?;
     let status = DestructionStatus::read(view)?;
-    let (destroyed, full) = (status.destroyed_before(), status.full_before());
+    let destroyed = status.destroyed_before();
+    let full = status.full_before();
     let is_supported = logged.destroyed_before <= destroyed && logged.full_before <= full;
     pass.expect(is_supported, Rule::DestroyedByAll);
     Ok(())

@@ -188,7 +188,8 @@ fn approval(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> 
         let node = NodeId(u64::from_be_bytes(part(key, at)?));
         Ok::<_, Unchecked>(related_row(view, &NodeRow::key(node), NodeRow::decode)?)
     };
-    let (approver, candidate) = (row(0)?, row(8)?);
+    let approver = row(0)?;
+    let candidate = row(8)?;
     let is_approver = approver.is_some_and(|approver| approver.state.is_admitted());
     let version = related_row(view, &version_key(), |bytes| Decoder::new(bytes).array())?;
     let is_candidate =

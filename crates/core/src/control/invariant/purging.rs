@@ -15,7 +15,8 @@ pub(super) fn erased(
     key: &[u8],
     value: &[u8],
 ) -> Result<(), Unchecked> {
-    let (number, kid) = (u64::from_be_bytes(part(key, 0)?), kid_of(value)?);
+    let number = u64::from_be_bytes(part(key, 0)?);
+    let kid = kid_of(value)?;
     let state = related_row(view, &KeyStateRow::key(&kid), KeyStateRow::decode)?.map(|row| row.state);
     let follows = number == 1 || row_exists(view, &erased_seq_key(number.wrapping_sub(1)))?;
     pass.expect(
@@ -26,7 +27,8 @@ pub(super) fn erased(
 }
 
 pub(super) fn unpurged(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Result<(), Unchecked> {
-    let (number, id) = (u64::from_be_bytes(part(key, 0)?), ErasureId(part(key, 8)?));
+    let number = u64::from_be_bytes(part(key, 0)?);
+    let id = ErasureId(part(key, 8)?);
     let row = related_row(view, &ErasureRow::key(&id), ErasureRow::decode)?;
     let waits = row.is_some_and(|row| row.last_erased == number && row.purged.is_none() && row.is_rekeyed());
     pass.expect(waits, Rule::ErasedListed);

@@ -35,23 +35,27 @@ pub(super) fn check_row(
         table::RIGHTS => drop(RightsRow::decode(value)?),
         table::UNSAVED => drop(index_of(value)?),
         table::ADOPTER => {
-            let (dependent, adopter) = (Kid(part(key, 0)?), Kid(part(key, 16)?));
+            let dependent = Kid(part(key, 0)?);
+            let adopter = Kid(part(key, 16)?);
             pass.expect(is_listed(view, &adopter, &dependent)?, Rule::KeyParents);
         }
         table::HOLD => {
-            let (id, row) = (HoldId(part(key, 16)?), HoldRow::decode(value)?);
+            let id = HoldId(part(key, 16)?);
+            let row = HoldRow::decode(value)?;
             pass.expect(
                 row.is_released || row_exists(view, &pin_key(&row.target, &id))?,
                 Rule::PinsKept,
             );
         }
         table::PIN => {
-            let (kid, id) = (Kid(part(key, 0)?), HoldId(part(key, 16)?));
+            let kid = Kid(part(key, 0)?);
+            let id = HoldId(part(key, 16)?);
             let is_listed = row_exists(view, &pin_of_hold_key(&id, &kid))?;
             pass.expect(is_listed && state(0)? == Some(KeyState::Active), Rule::PinsKept);
         }
         table::PIN_OF_HOLD => {
-            let (id, kid) = (HoldId(part(key, 0)?), Kid(part(key, 16)?));
+            let id = HoldId(part(key, 0)?);
+            let kid = Kid(part(key, 16)?);
             pass.expect(row_exists(view, &pin_key(&kid, &id))?, Rule::PinsKept);
         }
         table::LOGGED => {

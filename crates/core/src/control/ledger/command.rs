@@ -37,7 +37,8 @@ impl LedgerCommand {
 
     pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         let run = |d: &mut Decoder<'_>| {
-            let (node, boot) = (NodeId(d.varint()?), BootId(d.array()?));
+            let node = NodeId(d.varint()?);
+            let boot = BootId(d.array()?);
             Ok::<_, DecodeError>(Run { node, boot })
         };
         Ok(match d.u8()? {

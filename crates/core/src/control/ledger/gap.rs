@@ -39,7 +39,8 @@ impl Run {
 
     fn parse(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut d = Decoder::new(bytes);
-        let (node, boot) = (NodeId(u64::from_be_bytes(d.array()?)), BootId(d.array()?));
+        let node = NodeId(u64::from_be_bytes(d.array()?));
+        let boot = BootId(d.array()?);
         d.finish().map(|()| Self { node, boot })
     }
 

@@ -79,7 +79,8 @@ impl Addresses {
 impl ReportAddresses {
     /// Returns the addresses that `node` has after this report, or `None` if the report is already recorded.
     pub fn outcome(&self, view: &dyn StateView, node: &NodeRow) -> Result<Option<Addresses>, Fault> {
-        let (new, mut stored) = (&self.addresses, Addresses::of(node));
+        let new = &self.addresses;
+        let mut stored = Addresses::of(node);
         let previous = match decoded(view, &ReportRow::key(self.node), ReportRow::decode)? {
             Some(ReportRow(Some(previous))) if previous == *new => return Ok(None),
             Some(ReportRow(Some(previous))) => previous,

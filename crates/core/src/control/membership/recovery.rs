@@ -28,7 +28,8 @@ pub fn recovery_holders(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
 
 /// Returns the nodes that can store data groups: all admitted ones but the recovery holders.
 pub fn storing_nodes(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
-    let (mut nodes, recovery) = (admitted(view)?, recovery_holders(view)?);
+    let mut nodes = admitted(view)?;
+    let recovery = recovery_holders(view)?;
     nodes.retain(|node| !recovery.contains(node));
     Ok(nodes)
 }

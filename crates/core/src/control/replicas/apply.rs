@@ -28,13 +28,11 @@ pub(crate) fn apply(txn: &mut Txn<'_>, command: &ReplicaCommand) -> Result<Answe
     let (Some(genesis), true) = (genesis(txn)?, Capability::ReplicaTable.is_enabled(txn)?) else {
         return Ok(Err(Rejection::WrongVersion));
     };
-    let (nodes, before) = (
-        Nodes {
-            storing: storing_nodes(txn)?.into_iter().collect(),
-            suspended: suspended(txn)?,
-        },
-        replica_table(txn)?,
-    );
+    let nodes = Nodes {
+        storing: storing_nodes(txn)?.into_iter().collect(),
+        suspended: suspended(txn)?,
+    };
+    let before = replica_table(txn)?;
     let after = match (command, &before) {
         (
             ReplicaCommand::Create {

@@ -33,7 +33,8 @@ pub(super) fn start(
         return Ok(Err(Rejection::BadReplicas));
     }
     genesis.recoveries += 1;
-    let (number, kept) = (genesis.recoveries, NodeSet::from_iter(source.survivor));
+    let number = genesis.recoveries;
+    let kept = NodeSet::from_iter(source.survivor);
     let dropped = Vec::from_iter(&group.holders() - &kept);
     group
         .deleting

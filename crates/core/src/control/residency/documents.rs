@@ -48,7 +48,8 @@ impl RecordDocument {
     }
 
     pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        let (node, tag) = (NodeId(d.varint()?), d.u8()?);
+        let node = NodeId(d.varint()?);
+        let tag = d.u8()?;
         let kind = DocumentKind::ALL.iter().find(|(known, _, _)| *known == tag);
         Ok(Self {
             node,

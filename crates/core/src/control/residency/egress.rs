@@ -219,7 +219,8 @@ fn country_of(key: &[u8]) -> Result<Option<Country>, DecodeError> {
 pub(super) fn reads(view: &dyn StateView) -> Result<Vec<(&'static str, u64)>, Fault> {
     let mut reads = Vec::new();
     for (key, value) in prefixed(view, &[table::READS], COUNTRIES_MAX)? {
-        let (country, count) = (country_of(&key)?, index_of(&value)?);
+        let country = country_of(&key)?;
+        let count = index_of(&value)?;
         let rounded = count - count % READS_GRANULARITY;
         if rounded > 0 {
             reads.push((country.map_or(UNNAMED, Country::code), rounded));

@@ -191,7 +191,8 @@ fn expired_key_class(
 
 /// Returns a key's topmost ancestor.
 fn tenant_of(txn: &Txn<'_>, row: &KeyStateRow) -> Result<Option<Kid>, Fault> {
-    let (mut top, mut next) = (None, row.parent);
+    let mut top = None;
+    let mut next = row.parent;
     // The hierarchy is tenant, subject, conversation.
     for _ in 0..lookup::DEPTH {
         let Some(kid) = next else { break };

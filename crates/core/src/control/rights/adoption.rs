@@ -30,7 +30,8 @@ pub fn adopters(view: &dyn StateView, dependent: &Kid) -> Result<Vec<Kid>, Fault
 
 /// Returns the keys that a subject has adopted. The cost grows with the subject's conversations.
 pub fn dependents(view: &dyn StateView, adopter: &Kid) -> Result<Vec<Kid>, Fault> {
-    let (mut after, mut found) = (None, Vec::new());
+    let mut after = None;
+    let mut found = Vec::new();
     loop {
         let page = children(view, adopter, after.as_ref())?;
         found.extend(

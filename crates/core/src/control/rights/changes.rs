@@ -32,7 +32,8 @@ pub fn rule_changes(view: &dyn StateView, after: u64) -> Result<Option<Vec<Kid>>
         let rows = (after..last).map(|before| view.get(&key(before + 1))?.as_deref().map(owner).transpose());
         return rows.collect();
     }
-    let (from, to) = (key(after + 1), table::after_prefix(&[table::RULE_CHANGE]));
+    let from = key(after + 1);
+    let to = table::after_prefix(&[table::RULE_CHANGE]);
     let rows = range(view, (&from, &to), false, CHANGES_KEPT as usize)?;
     if let Some((first, _)) = rows.first()
         && u64::from_be_bytes(part(first, 0)?) != after + 1

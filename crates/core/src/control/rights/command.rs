@@ -91,7 +91,8 @@ impl RightsCommand {
     }
 
     pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        let (tenant, time) = (Kid(d.array()?), TimeMs(d.varint()?));
+        let tenant = Kid(d.array()?);
+        let time = TimeMs(d.varint()?);
         let action = match d.u8()? {
             tag @ (1 | 6) => RightsAction::Write(WriteRecords {
                 is_binding: d.flag()?,

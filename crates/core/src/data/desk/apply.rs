@@ -47,7 +47,8 @@ pub(in crate::data) fn append_with(
     message: &Append<'_>,
     options: AppendOptions,
 ) -> Result<Answer, Fault> {
-    let (id, mut last) = (&message.conversation, LastHead::default());
+    let id = &message.conversation;
+    let mut last = LastHead::default();
     let Some(before) = head(txn, id)? else {
         return Ok(Err(Rejection::NoSuchConversation));
     };

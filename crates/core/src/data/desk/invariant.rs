@@ -34,7 +34,8 @@ pub(in crate::data) fn check_row(
         }
         table::INDEX => drop(IndexRow::decode(value)?),
         table::LISTING => {
-            let (id, row) = (ConversationId(part(key, 0)?), Listing::decode(value)?);
+            let id = ConversationId(part(key, 0)?);
+            let row = Listing::decode(value)?;
             let mut is_listed = head(&id)?.is_some_and(|head| head.activity() == row.time);
             for key in row
                 .activity_keys(&id)
@@ -50,7 +51,8 @@ pub(in crate::data) fn check_row(
             pass.expect(is_current, Rule::ActivityListed);
         }
         table::CHANGE => {
-            let ((number, id), tenant) = (change(key, value)?, Kid(part(key, 0)?));
+            let (number, id) = change(key, value)?;
+            let tenant = Kid(part(key, 0)?);
             pass.expect(
                 listing(&id)?.is_some_and(|row| (row.tenant, row.change) == (tenant, number)),
                 Rule::ActivityListed,

@@ -62,7 +62,8 @@ pub(in crate::data) struct ChildEntry {
 
 impl ChildEntry {
     pub(in crate::data) fn key(self) -> Vec<u8> {
-        let (parent, child) = (self.parent.0.to_be_bytes(), self.child.0.to_be_bytes());
+        let parent = self.parent.0.to_be_bytes();
+        let child = self.child.0.to_be_bytes();
         table::key(
             table::CHILD,
             &[self.conversation.as_bytes(), &parent, &[self.kind as u8], &child],

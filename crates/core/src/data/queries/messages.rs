@@ -103,7 +103,9 @@ pub struct MessagesFrom {
 impl MessagesFrom {
     /// Returns the reader's numbers of the oldest and the newest message that the page and the later ones may have.
     pub(super) fn range(&self, view: &dyn StateView, sight: &Sight, last: Seq) -> Result<(Seq, Seq), Fault> {
-        let (id, backward, head) = (&self.id, self.backward, sight.shown(last));
+        let id = &self.id;
+        let backward = self.backward;
+        let head = sight.shown(last);
         let start = match self.start {
             Start::Seq(seq) => seq,
             // The last message at or before a time immediately precedes the first one after it.
@@ -125,7 +127,8 @@ impl Query for MessagesFrom {
     type Answer = PageAndHead;
 
     fn run(&self, view: &dyn StateView) -> Result<Self::Answer, Fault> {
-        let (id, backward) = (&self.id, self.backward);
+        let id = &self.id;
+        let backward = self.backward;
         let (last, revisions) = query::head(view, id)?.map_or((Seq(0), 0), |it| (it.last_seq, it.revisions));
         let sight = Sight::read(view, id, self.viewer)?;
         let head = sight.shown(last);
@@ -196,7 +199,8 @@ impl Query for NewsAfter {
         if head.revisions > self.revision {
             return self.revised(view, &sight);
         }
-        let (next, shown) = (Seq(self.last.0.saturating_add(1)), sight.shown(head.last_seq));
+        let next = Seq(self.last.0.saturating_add(1));
+        let shown = sight.shown(head.last_seq);
         Ok(News::Messages {
             page: sight.page(view, &self.id, (next, shown), false, self.limit)?,
             stored: head.last_seq,
@@ -208,7 +212,10 @@ impl Query for NewsAfter {
 
 impl NewsAfter {
     fn revised(&self, view: &dyn StateView, sight: &Sight) -> Result<News, Fault> {
-        let (mut revisions, mut messages, mut bytes, mut last) = (Vec::new(), Vec::new(), 0, None);
+        let mut revisions = Vec::new();
+        let mut messages = Vec::new();
+        let mut bytes = 0;
+        let mut last = None;
         let rows = self.limit.rows.clamp(1, limits::PAGE_MAX);
         for (revision, seq) in query::revised(view, &self.id, self.revision, rows)? {
             if bytes > self.limit.bytes.min(limits::PAGE_BYTES_MAX) {
@@ -254,7 +261,8 @@ impl Query for SearchStart {
     type Answer = Option<Place>;
 
     fn run(&self, view: &dyn StateView) -> Result<Self::Answer, Fault> {
-        let (id, (time, bound, seq)) = (self.id, self.before);
+        let id = self.id;
+        let (time, bound, seq) = self.before;
         let Some(head) = query::head(view, &id)? else {
             return Ok(None);
         };

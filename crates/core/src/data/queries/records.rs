@@ -76,7 +76,8 @@ impl Query for VersionsUnderKey {
     type Answer = Vec<(RecordName, Option<u64>)>;
 
     fn run(&self, view: &dyn StateView) -> Result<Self::Answer, Fault> {
-        let (mut found, mut bytes) = (Vec::new(), 0);
+        let mut found = Vec::new();
+        let mut bytes = 0;
         for name in record::names_under_key(view, &self.kid, self.after.as_ref(), limits::RECORD_WRITES_MAX)?
         {
             if bytes > limits::PAGE_BYTES_MAX {

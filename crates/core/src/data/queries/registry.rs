@@ -86,7 +86,8 @@ registry! {
 
 /// Runs an encoded query, and returns the rows that it read. [`replay`](super::replay) turns them into the answer.
 pub fn answer(view: &dyn StateView, query: &[u8]) -> Result<Vec<u8>, AnswerError> {
-    let (mut d, recorder) = (Decoder::new(query), Recorder::new(view));
+    let mut d = Decoder::new(query);
+    let recorder = Recorder::new(view);
     for _ in 0..PARTS_MAX {
         if !d.is_empty() {
             run_next(&mut d, &recorder)?;

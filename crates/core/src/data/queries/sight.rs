@@ -145,7 +145,8 @@ impl Sight {
             true => (from.max(Seq(to.0.saturating_sub(others))), to),
             false => (from, to.min(Seq(from.0.saturating_add(others)))),
         };
-        let (from, to) = (self.stored(range.0), self.stored(range.1));
+        let from = self.stored(range.0);
+        let to = self.stored(range.1);
         if from == to {
             // A live tail reads one message at a time, and a lookup costs much less than a scan.
             let row = query::message(view, id, from)?;

@@ -71,7 +71,8 @@ impl Query for ThreadFrom {
     type Answer = Option<ThreadPage>;
 
     fn run(&self, view: &dyn StateView) -> Result<Self::Answer, Fault> {
-        let (query, id) = (&self.page, &self.page.id);
+        let query = &self.page;
+        let id = &self.page.id;
         let (last, revisions) = query::head(view, id)?.map_or((Seq(0), 0), |it| (it.last_seq, it.revisions));
         let sight = Sight::read(view, id, query.viewer)?;
         let root = self
@@ -138,7 +139,8 @@ impl Reading<'_> {
                 true => (from.max(Seq(to.0.saturating_sub(others))), to),
                 false => (from, to.min(Seq(from.0.saturating_add(others)))),
             };
-            let (low, high) = (self.sight.stored(low), self.sight.stored(high));
+            let low = self.sight.stored(low);
+            let high = self.sight.stored(high);
             let rows = usize::try_from(high.0 - low.0 + 1).unwrap_or(limits::PAGE_MAX);
             let bytes = limit
                 .bytes
@@ -190,7 +192,8 @@ impl Reading<'_> {
 
     /// Adds a message and its annotations.
     fn add(&mut self, seq: Seq, row: MessageRow) -> Result<(), Fault> {
-        let (all, read) = ((seq, Seq(u64::MAX)), limits::ANNOTATIONS_READ_MAX);
+        let all = (seq, Seq(u64::MAX));
+        let read = limits::ANNOTATIONS_READ_MAX;
         let replies = match row.parent {
             None => self
                 .listed((seq, ChildKind::Reply), all, false, limits::REPLIES_COUNTED_MAX)?

@@ -53,7 +53,8 @@ pub struct UsageStep {
 
 /// Adds up at most `rows_max` rows, starting at the key `from`.
 pub fn usage(view: &dyn StateView, from: &[u8], rows_max: usize) -> Result<UsageStep, Fault> {
-    let (mut step, mut last) = (UsageStep::default(), None);
+    let mut step = UsageStep::default();
+    let mut last = None;
     for table in TABLES.into_iter().filter(|table| Some(table) >= from.first()) {
         let rows = view.scan(&ScanRange {
             from: from.max(&[table]),

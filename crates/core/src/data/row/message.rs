@@ -107,7 +107,10 @@ impl MessageRow {
     pub(in crate::data) fn is_as_appended(bytes: &[u8]) -> Result<bool, DecodeError> {
         let mut d = Decoder::new(bytes);
         known_format(&mut d)?;
-        let (_id, _time, _participant, _purpose) = (d.array::<16>()?, d.varint()?, d.varint()?, d.u8()?);
+        let _id = d.array::<16>()?;
+        let _time = d.varint()?;
+        let _participant = d.varint()?;
+        let _purpose = d.u8()?;
         for _ in 0..d.varint()? {
             let _key_set = d.varint()?;
             if d.bytes()?.is_empty() {

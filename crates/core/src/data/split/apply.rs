@@ -119,7 +119,8 @@ fn start_trimming(txn: &mut Txn<'_>, shards: ShardRange) -> Result<SplitRow, Fau
 }
 
 fn trim(txn: &mut Txn<'_>, shards: ShardRange, mut next: Vec<u8>) -> Result<SplitStage, Fault> {
-    let (mut rows, mut bytes) = (0, 0);
+    let mut rows = 0;
+    let mut bytes = 0;
     while rows < TRIM_ROWS && bytes < TRIM_BYTES {
         let batch = txn.scan(&ScanRange {
             from: &next,

@@ -74,8 +74,10 @@ impl StateView for Within<'_> {
         if self.is_within_one_shard(range) {
             return self.view.visit(range, take);
         }
-        let (mut from, mut to) = (range.from.to_vec(), range.to.to_vec());
-        let (mut rows_max, mut bytes_max) = (range.rows_max, range.bytes_max);
+        let mut from = range.from.to_vec();
+        let mut to = range.to.to_vec();
+        let mut rows_max = range.rows_max;
+        let mut bytes_max = range.bytes_max;
         while from < to {
             let rest = ScanRange {
                 from: &from,

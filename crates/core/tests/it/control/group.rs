@@ -414,7 +414,8 @@ impl Group {
     }
 
     pub(crate) fn admit(&mut self, id: u64) {
-        let (time, node) = (TimeMs(3), node(id));
+        let time = TimeMs(3);
+        let node = node(id);
         assert_eq!(self.propose(&Command::AdmitNode { time, node }), Reply::Done);
         self.register(id);
     }

@@ -28,7 +28,8 @@ fn a_person_gets_no_key_if_the_name_of_their_conversation_is_taken() {
         });
         (reply, control::key_state(&group.rows, &person).unwrap().is_some())
     };
-    let (created, exists) = (KeyOutcome::Created, KeyOutcome::Exists);
+    let created = KeyOutcome::Created;
+    let exists = KeyOutcome::Exists;
     assert_eq!(
         create(&mut group, 0x70),
         (Reply::Keys(vec![created, created]), true)

@@ -6,7 +6,8 @@ use eunoe_types::{BootId, NodeId, TimeMs};
 use super::group::Group;
 
 fn run(node: u64, boot: u128) -> Run {
-    let (node, boot) = (NodeId(node), BootId(boot.to_be_bytes()));
+    let node = NodeId(node);
+    let boot = BootId(boot.to_be_bytes());
     Run { node, boot }
 }
 
@@ -37,7 +38,8 @@ fn upgraded() -> Group {
 #[test]
 fn a_run_is_a_gap_from_its_last_mark_unless_it_is_closed_before_or_after_its_end() {
     use LedgerCommand::{Close, End, Mark};
-    let (mut group, [crashed, early, late]) = (upgraded(), [1, 2, 3].map(|boot| run(1, boot)));
+    let mut group = upgraded();
+    let [crashed, early, late] = [1, 2, 3].map(|boot| run(1, boot));
     accept(&mut group, &[crashed, early, late].map(|it| Mark(it, TimeMs(10))));
     accept(&mut group, &[Mark(crashed, TimeMs(70)), Close(early)]);
     accept(&mut group, &[crashed, early, late].map(|it| End(it, TimeMs(90))));
@@ -53,7 +55,8 @@ fn a_run_is_a_gap_from_its_last_mark_unless_it_is_closed_before_or_after_its_end
 fn beyond_the_limit_the_oldest_gaps_become_one_that_covers_them() {
     let mut group = upgraded();
     for number in 0..LEDGER_GAPS_MAX as u64 + 2 {
-        let (run, since) = (run(1, number.into()), number * 10);
+        let run = run(1, number.into());
+        let since = number * 10;
         accept(
             &mut group,
             &[

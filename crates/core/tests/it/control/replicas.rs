@@ -39,7 +39,8 @@ impl Group {
     }
 
     fn split(&mut self, id: u32) -> Reply {
-        let (group, version) = (GroupId(id), self.table().groups[id as usize - 1].version);
+        let group = GroupId(id);
+        let version = self.table().groups[id as usize - 1].version;
         self.change(ReplicaCommand::Split { group, version })
     }
 
@@ -49,7 +50,8 @@ impl Group {
             .expect("decodes")
             .expect("exists")
             .data_groups;
-        let (settings, sets) = (ReplicaSettings::default(), vec![nodes(ids)]);
+        let settings = ReplicaSettings::default();
+        let sets = vec![nodes(ids)];
         self.change(ReplicaCommand::Create {
             settings,
             sets,
@@ -164,7 +166,8 @@ fn a_cancelled_move_ends_with_the_deletion_of_its_target_and_ignores_a_late_repo
 #[test]
 fn a_bad_command_changes_nothing() {
     let mut group = with_table();
-    let (before, version) = (group.rows.clone(), group.first().version);
+    let before = group.rows.clone();
+    let version = group.first().version;
     let place = |group, target| ReplicaCommand::Place {
         group: GroupId(group),
         version,
@@ -234,7 +237,8 @@ fn one_group_splits_at_a_time_and_keeps_its_nodes_meanwhile() {
     let round = control::purge_round(&group.rows).unwrap();
     assert_eq!(group.split(1), Reply::Done);
     assert!(control::purge_round(&group.rows).unwrap() > round);
-    let (table, child) = (group.table(), GroupId(2));
+    let table = group.table();
+    let child = GroupId(2);
     assert_eq!(table.child_of(FIRST), Some(child));
     assert_eq!(table.groups[1].replicas, nodes(&[1, 2, 3]));
     assert_eq!([group.split(1), group.split(2), group.place(&[2, 3])], [BAD; 3]);

@@ -53,7 +53,8 @@ fn create_bucket(group: &mut Group, kid: u8, class: RetentionClass, day: u32) ->
 
 /// Creates the keys of one person and one conversation.
 fn create_person_and_chat(group: &mut Group) -> (Kid, Kid) {
-    let (person, chat) = (Kid([0x51; 16]), Kid([0x52; 16]));
+    let person = Kid([0x51; 16]);
+    let chat = Kid([0x52; 16]);
     group.create(person, Some(TENANT), Vec::new());
     let key = NewKey {
         kind: KeyKind::Conv.tag(),
@@ -88,7 +89,8 @@ fn day_expires_when_a_majority_of_clocks_pass_its_period() {
     group.propose(&Command::PutRetention(put("default", 30, None, day(0))));
     assert_eq!(create_bucket(&mut group, 0xb1, CLASS, 100), KeyOutcome::Created);
     // The day itself plus 30 days.
-    let (early, late) = (TimeMs(day(131).0 - 1), day(131));
+    let early = TimeMs(day(131).0 - 1);
+    let late = day(131);
     // One clock is years ahead or behind, or a node does not respond.
     for clocks in [[early, early, day(9_999)], [early, TimeMs(0), late], [early; 3]] {
         assert_eq!(group.propose(&expire(&clocks, &[0xb1])), Reply::Done);

@@ -44,7 +44,9 @@ fn create_day_100(group: &mut Group, kid: Kid) -> KeyOutcome {
 
 #[test]
 fn a_rewind_allows_a_new_key_for_the_day_and_leaves_the_old_one_fenced() {
-    let (mut group, old, new) = (group(), Kid([0xb1; 16]), Kid([0xb2; 16]));
+    let mut group = group();
+    let old = Kid([0xb1; 16]);
+    let new = Kid([0xb2; 16]);
     assert_eq!(create_day_100(&mut group, old), KeyOutcome::Created);
     let keys = vec![KeyToExpire {
         id: ErasureId([1; 16]),

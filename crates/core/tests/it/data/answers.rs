@@ -27,12 +27,13 @@ trait Check {
 /// Checks one query of each kind. `number` is each of their numbers.
 fn all_queries(id: ConversationId, kid: Kid, number: u64, flag: bool, it: &mut impl Check) {
     let viewer = if flag { Viewer::SUBJECT } else { Viewer::TENANT };
-    let (seq, time, rows, small) = (Seq(number), TimeMs(number), number as usize, number as u32);
-    let (message, limit, backward) = (
-        MessageId([number as u8; 16]),
-        ReadLimit { rows, bytes: 300 },
-        flag,
-    );
+    let seq = Seq(number);
+    let time = TimeMs(number);
+    let rows = number as usize;
+    let small = number as u32;
+    let message = MessageId([number as u8; 16]);
+    let limit = ReadLimit { rows, bytes: 300 };
+    let backward = flag;
     it.check((
         ConversationOf(id),
         HeadOf(id),
@@ -82,9 +83,13 @@ fn all_queries(id: ConversationId, kid: Kid, number: u64, flag: bool, it: &mut i
 }
 
 fn other_queries(id: ConversationId, kid: Kid, number: u64, flag: bool, it: &mut impl Check) {
-    let (time, rows, small) = (TimeMs(number), number as usize, number as u32);
-    let (attachment, after) = (AttachmentId([number as u8; 16]), flag.then_some(id));
-    let (class, collection) = ((kid, RetentionClass(0)), Collection::Attribute);
+    let time = TimeMs(number);
+    let rows = number as usize;
+    let small = number as u32;
+    let attachment = AttachmentId([number as u8; 16]);
+    let after = flag.then_some(id);
+    let class = (kid, RetentionClass(0));
+    let collection = Collection::Attribute;
     let prefix = RecordName::new(collection, kid, []);
     it.check((AttachmentOf(id, attachment), ChunkOf(id, attachment, small)));
     it.check(UploadsAfter {
@@ -179,10 +184,8 @@ fn chat_with_three_messages() -> Rows {
             ..message(CHAT, number, u64::from(number))
         })
     });
-    let (operations, mut rows) = (
-        Vec::from_iter([create(CHAT)].into_iter().chain(appends)),
-        Rows::default(),
-    );
+    let operations = Vec::from_iter([create(CHAT)].into_iter().chain(appends));
+    let mut rows = Rows::default();
     run(&DataMachine, &mut rows, &commands(&operations), 8);
     rows
 }
@@ -196,7 +199,9 @@ fn answer_to_another_query_is_refused() {
 
 #[test]
 fn answer_names_the_keys_of_its_rows() {
-    let (id, viewer, message) = (CHAT, Viewer::TENANT, MessageRef::Seq(Seq(2)));
+    let id = CHAT;
+    let viewer = Viewer::TENANT;
+    let message = MessageRef::Seq(Seq(2));
     let query = MessageAt { id, viewer, message };
     let answer = data::answer(&chat_with_three_messages(), &query.to_bytes()).expect("the state is sound");
     let (page, kids) = data::replay(&query, &answer).unwrap();

@@ -56,9 +56,8 @@ fn a_batch_is_stored_whole_or_not_at_all() {
 
 #[test]
 fn a_title_is_replaced_and_a_late_one_reaches_neither_the_state_nor_the_log() {
-    let (mut rows, rename) = (Rows::default(), |sealed| {
-        Operation::Desk(CHAT, DeskAction::Rename(sealed))
-    });
+    let mut rows = Rows::default();
+    let rename = |sealed| Operation::Desk(CHAT, DeskAction::Rename(sealed));
     let title = |rows: &Rows| data::conversation(rows, &CHAT).unwrap().unwrap().sealed;
     assert_eq!(apply(&mut rows, &[create(CHAT), rename(b"new")]), Reply::Done);
     assert_eq!(title(&rows), b"new");
@@ -92,9 +91,8 @@ fn a_note_is_no_activity_for_a_visitor() {
             query.run(rows).unwrap()[0].0
         })
     };
-    let (mut rows, note) = (Rows::default(), |number, time| {
-        Operation::AppendWith(message(CHAT, number, time), NOTE)
-    });
+    let mut rows = Rows::default();
+    let note = |number, time| Operation::AppendWith(message(CHAT, number, time), NOTE);
     apply(&mut rows, &[create(CHAT), note(1, 300)]);
     assert_eq!(times(&rows), [300, 200].map(TimeMs));
     apply(
@@ -106,7 +104,8 @@ fn a_note_is_no_activity_for_a_visitor() {
 
 #[test]
 fn the_operations_and_replies_match_golden_bytes() {
-    let (id, person) = ("11".repeat(16), "21".repeat(16));
+    let id = "11".repeat(16);
+    let person = "21".repeat(16);
     let encoded = |operation| hex::encode(data::encode_operation(&operation));
     let append = format!("{id}0001{}ac0201{person}0201610000000000", "11".repeat(14));
     assert_eq!(

@@ -152,7 +152,8 @@ fn notes_are_left_out_of_the_numbers_that_visitors_see() {
         note(4),
         public(5),
     ];
-    let (mut rows, mut merged) = (Rows::default(), Rows::default());
+    let mut rows = Rows::default();
+    let mut merged = Rows::default();
     apply(&mut rows, &operations);
     run(&DataMachine, &mut merged, &[command(&operations)], 1);
     assert_eq!(merged, rows);
@@ -165,7 +166,8 @@ fn notes_are_left_out_of_the_numbers_that_visitors_see() {
 
 #[test]
 fn a_note_beyond_the_limit_is_refused_but_a_retry_is_answered() {
-    let (mut rows, last) = (Rows::default(), u16::try_from(limits::NOTES_MAX).expect("fits"));
+    let mut rows = Rows::default();
+    let last = u16::try_from(limits::NOTES_MAX).expect("fits");
     let operations: Vec<_> = [create(CHAT)].into_iter().chain((1..=last).map(note)).collect();
     assert!(matches!(apply(&mut rows, &operations), Reply::Appended(_)));
     let full = rows.clone();
@@ -258,7 +260,8 @@ fn a_purged_conversation_leaves_the_index_permanently() {
 fn an_index_built_in_steps_equals_one_kept_from_the_start() {
     let id = |number| ConversationId(numbered(number));
     let creations: Vec<_> = (0..600).map(|number| create(id(number))).collect();
-    let (mut kept, mut built) = (Rows::default(), Rows::default());
+    let mut kept = Rows::default();
+    let mut built = Rows::default();
     apply(&mut kept, &[Operation::BuildIndex]);
     apply(&mut kept, &creations);
     apply(&mut built, &creations);
@@ -324,10 +327,8 @@ proptest! {
 fn a_late_copy_of_an_assignment_does_not_undo_a_removal() {
     let mut rows = Rows::default();
     let at = |version, action| Operation::Desk(CHAT, DeskAction::AtVersion(version, Box::new(action)));
-    let (add, remove) = (
-        at(0, DeskAction::Add(agent(0x21))),
-        at(1, DeskAction::Remove(agent(0x21).kid)),
-    );
+    let add = at(0, DeskAction::Add(agent(0x21)));
+    let remove = at(1, DeskAction::Remove(agent(0x21).kid));
     assert_eq!(
         apply(&mut rows, &[create(CHAT), add.clone(), remove]),
         Reply::Done

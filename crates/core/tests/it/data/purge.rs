@@ -262,7 +262,8 @@ fn keys_are_purged_in_sequence_order() {
 
 #[test]
 fn long_conversation_is_purged_in_steps_during_appends() {
-    let (id, person) = (ConversationId([1; 16]), Kid([0x41; 16]));
+    let id = ConversationId([1; 16]);
+    let person = Kid([0x41; 16]);
     let append = |number: u64, day| {
         let mut message = [0; 16];
         message[..8].copy_from_slice(&number.to_be_bytes());

@@ -39,7 +39,8 @@ fn conversation(number: u128) -> Operation<'static> {
 #[test]
 fn a_key_of_many_conversations_is_purged_in_linear_time() {
     const CONVERSATIONS: usize = 600;
-    let (mut rows, scanned) = (Rows::default(), Cell::new(0));
+    let mut rows = Rows::default();
+    let scanned = Cell::new(0);
     let all = Vec::from_iter((0..CONVERSATIONS as u128).map(conversation));
     run(&DataMachine, &mut rows, &commands(&all), CONVERSATIONS);
     let purge = Operation::Purge(Purge {

@@ -24,7 +24,9 @@ fn name(owner: Kid, id: usize) -> RecordName {
 
 #[test]
 fn retry_succeeds_and_conflict_writes_nothing() {
-    let (mut rows, first, second) = (Rows::default(), name(OWNER, 1), name(OWNER, 2));
+    let mut rows = Rows::default();
+    let first = name(OWNER, 1);
+    let second = name(OWNER, 2);
     for _ in 0..2 {
         assert_eq!(
             write(&mut rows, vec![put(&first, Expected::Absent, 1)]),
@@ -47,7 +49,8 @@ fn retry_succeeds_and_conflict_writes_nothing() {
 
 #[test]
 fn purge_deletes_records_in_batches_and_refuses_new_ones() {
-    let (mut rows, kept) = (Rows::default(), name(Kid([0x51; 16]), 0));
+    let mut rows = Rows::default();
+    let kept = name(Kid([0x51; 16]), 0);
     let names = (0..=limits::PURGE_ROWS_MAX)
         .map(|id| name(OWNER, id))
         .chain([kept.clone()]);
@@ -75,7 +78,8 @@ fn purge_deletes_records_in_batches_and_refuses_new_ones() {
 
 #[test]
 fn a_late_record_is_logged_without_its_ciphertext() {
-    let (mut rows, keys) = (Rows::default(), vec![OWNER]);
+    let mut rows = Rows::default();
+    let keys = vec![OWNER];
     let mut writes = [OWNER, Kid([0x51; 16])].map(|owner| put(&name(owner, 0), Expected::Any, 1));
     let late = command(&[Operation::WriteRecords(writes.to_vec())]);
     assert_eq!(

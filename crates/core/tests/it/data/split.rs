@@ -138,7 +138,8 @@ proptest! {
 
 #[test]
 fn a_frozen_group_changes_nothing_and_late_steps_have_no_effect() {
-    let (mut rows, shards) = (Rows::default(), ShardRange::ALL);
+    let mut rows = Rows::default();
+    let shards = ShardRange::ALL;
     let freeze = SplitStep::Freeze { child: CHILD, shards };
     step(&mut rows, freeze);
     let frozen = rows.clone();
@@ -147,7 +148,8 @@ fn a_frozen_group_changes_nothing_and_late_steps_have_no_effect() {
         keys: vec![Kid([1; 16])],
     });
     let refused = [close(127), close(128), Operation::BuildIndex, purge.clone()];
-    let (splitting, other) = (Rejection::Splitting, Rejection::OtherGroup);
+    let splitting = Rejection::Splitting;
+    let other = Rejection::OtherGroup;
     assert_eq!(
         apply(&mut rows, &refused),
         [splitting, other, splitting, splitting].map(Reply::Rejected)
@@ -186,7 +188,8 @@ fn a_reader_that_missed_a_split_gets_no_answer() {
 
 #[test]
 fn records_follow_the_shard_of_their_name_over_many_steps() {
-    let (mut whole, tenant) = (Rows::default(), Kid([0x41; 16]));
+    let mut whole = Rows::default();
+    let tenant = Kid([0x41; 16]);
     for shard in 0..=u8::MAX {
         let of_tenant = |collection, id: &[u8]| RecordName::new(collection, tenant, id);
         let names = (0..40)
@@ -236,7 +239,8 @@ fn a_write_for_another_groups_shard_is_logged_without_its_ciphertext() {
 
 #[test]
 fn a_purge_that_a_split_interrupts_ends_in_both_halves() {
-    let (mut whole, person) = (Rows::default(), Kid([0x42; 16]));
+    let mut whole = Rows::default();
+    let person = Kid([0x42; 16]);
     for id in [1, 200].map(|shard| ConversationId([shard; 16])) {
         let append = |number: usize| {
             let refs = refs(id, 1, vec![person]);

@@ -57,10 +57,8 @@ fn page(
         },
         root: root.map(|number| MessageId(numbered(number))),
     };
-    let (answer, transcript) = (
-        query.run(rows).expect("reads"),
-        data::answer(rows, &query.to_bytes()).expect("reads"),
-    );
+    let answer = query.run(rows).expect("reads");
+    let transcript = data::answer(rows, &query.to_bytes()).expect("reads");
     assert_eq!(data::replay(&query, &transcript).expect("replays").0, answer);
     answer
 }
@@ -182,7 +180,8 @@ type Listed = (u64, u32, Vec<u64>);
 
 /// Reads all pages.
 fn listed(rows: &Rows, view: (Viewer, Option<u16>), backward: bool, size: usize) -> Option<Vec<Listed>> {
-    let (mut all, mut start) = (Vec::new(), Start::End);
+    let mut all = Vec::new();
+    let mut start = Start::End;
     loop {
         let found = page(rows, view, start, backward, size)?;
         assert!(found.children.len() == size || (found.next.is_none() && found.children.len() < size));

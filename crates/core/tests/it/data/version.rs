@@ -45,9 +45,8 @@ fn a_late_copy_of_a_closing_leaves_a_reopened_conversation_open() {
 
 #[test]
 fn a_raised_version_rejects_an_earlier_redaction_unless_it_is_a_copy() {
-    let (mut rows, append) = (Rows::default(), |number| {
-        Operation::Append(message(CHAT, number, 300))
-    });
+    let mut rows = Rows::default();
+    let append = |number| Operation::Append(message(CHAT, number, 300));
     apply(
         &mut rows,
         &[
@@ -67,9 +66,8 @@ fn a_raised_version_rejects_an_earlier_redaction_unless_it_is_a_copy() {
 
 #[test]
 fn the_operations_match_golden_bytes_and_only_changes_have_a_version() {
-    let (id, encoded) = ("11".repeat(16), |operation| {
-        hex::encode(data::encode_operation(&operation))
-    });
+    let id = "11".repeat(16);
+    let encoded = |operation| hex::encode(data::encode_operation(&operation));
     assert_eq!(encoded(at(5, close())), format!("230503{id}ac02"));
     assert_eq!(encoded(Operation::RaiseVersion(CHAT)), format!("24{id}"));
     for inner in [create(CHAT), at(0, close()), Operation::RaiseVersion(CHAT)] {

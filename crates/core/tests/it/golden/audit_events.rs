@@ -43,8 +43,10 @@ fn rows_and_leaves_match_golden_bytes() {
         rows.retain(|(key, _)| tables.contains(&&key[..2]));
         rows
     };
-    let (leaf, head) = (after(1, &["27"]).len(), format!("0101{}", "07".repeat(32)));
-    let (batch, head) = (format!("a9{leaf:016x}"), ("aa0000000000000001", &head[..]));
+    let leaf = after(1, &["27"]).len();
+    let head = format!("0101{}", "07".repeat(32));
+    let batch = format!("a9{leaf:016x}");
+    let head = ("aa0000000000000001", &head[..]);
     assert_golden(&[(&batch, "01050109"), head], &after(2, &["a9", "aa"]));
     assert_golden(&[head], &after(3, &["a9", "aa"]));
     let leaves = after(3, &["27"]).split_off(leaf).into_iter();

@@ -19,7 +19,8 @@ const COMMANDS: &[(&str, &str)] = &[
 ];
 
 fn commands() -> Vec<(&'static str, Command<'static>)> {
-    let (node, group) = (NodeId(1), GroupId(2));
+    let node = NodeId(1);
+    let group = GroupId(2);
     let create = ReplicaCommand::Create {
         settings: ReplicaSettings::default(),
         sets: vec![nodes(&[1])],
@@ -83,7 +84,9 @@ fn the_row_matches_golden_bytes() {
 
 #[test]
 fn the_commands_of_a_recovery_match_golden_bytes_and_decode() {
-    let (node, group, version) = (NodeId(1), GroupId(2), 3);
+    let node = NodeId(1);
+    let group = GroupId(2);
+    let version = 3;
     let source = RecoverySource {
         survivor: Some(node),
         backup: Some([7; 32]),

@@ -21,7 +21,8 @@ const COMMANDS: &[(&str, &str)] = &[
 ];
 
 fn commands() -> Vec<(&'static str, Command<'static>)> {
-    let (node, group) = (NodeId(1), GroupId(2));
+    let node = NodeId(1);
+    let group = GroupId(2);
     let source = Some(RestoreSource {
         name: "s".into(),
         manifest: [7; 32],
@@ -66,7 +67,9 @@ fn commands_and_the_table_match_golden_bytes() {
 
 #[test]
 fn steps_and_their_row_match_golden_bytes() {
-    let (child, shards, mut rows) = (GroupId(2), ShardRange::ALL, Rows::default());
+    let child = GroupId(2);
+    let shards = ShardRange::ALL;
+    let mut rows = Rows::default();
     for (step, encoded, row) in [
         (
             SplitStep::Freeze { child, shards },

@@ -189,7 +189,8 @@ impl History {
 
     /// The entries that can follow the log.
     fn next_entries(&self) -> Vec<Entry> {
-        let (view, mut next) = (self.view(), Vec::new());
+        let view = self.view();
+        let mut next = Vec::new();
         let majorities = (0..=self.all()).filter(|nodes| self.is_threshold(*nodes));
         if view.is_pending {
             let present = self.roots[view.last_attempt].present;
@@ -249,7 +250,9 @@ impl History {
     }
 
     fn with_entry(&self, entry: Entry) -> Self {
-        let (mut after, mut view, mut acked) = (self.clone(), self.view(), 0);
+        let mut after = self.clone();
+        let mut view = self.view();
+        let mut acked = 0;
         match entry {
             Entry::Start(present) => {
                 after.roots.push(self.deal(present));
@@ -284,14 +287,16 @@ impl History {
 
     /// All states that a node can reach from these without a new entry.
     fn reachable(&self, index: usize, mut pending: Vec<Node>) -> BTreeSet<Node> {
-        let (view, mut known) = (self.view(), BTreeSet::new());
+        let view = self.view();
+        let mut known = BTreeSet::new();
         let is_sent_share =
             view.is_pending && has(self.roots[view.last_attempt].present & !view.suspended, index);
         while let Some(node) = pending.pop() {
             if !known.insert(node) {
                 continue;
             }
-            let (scanned, attested) = (self.log.len() as u8, self.attestable(index, node));
+            let scanned = self.log.len() as u8;
+            let attested = self.attestable(index, node);
             pending.extend([Node { scanned, ..node }, Node { attested, ..node }]);
             if is_sent_share {
                 pending.push(Node {
@@ -346,7 +351,8 @@ impl History {
     /// The epoch that a node has attested after a scan: the oldest that any slot in its vault can unwrap.
     fn attestable(&self, index: usize, node: Node) -> u8 {
         let view = self.views[usize::from(node.scanned)];
-        let (current, mut listed) = (&self.roots[view.current], node.vault);
+        let current = &self.roots[view.current];
+        let mut listed = node.vault;
         if self.is(InjectedBug::AttestWithKeySlot) {
             listed &= !(1 << current.key_slots[index]);
         }
@@ -417,7 +423,8 @@ impl History {
 
     /// Checks that all vaults together give nothing that counts as destroyed.
     fn disclosure(&self, nodes: &[Node]) -> Option<&'static str> {
-        let (shares, destroyed_before) = (self.shares(nodes, true), self.destroyed_before(nodes));
+        let shares = self.shares(nodes, true);
+        let destroyed_before = self.destroyed_before(nodes);
         let mut destroyed =
             (0..self.roots.len()).filter(|root| self.unwraps(*root, self.view()) < destroyed_before);
         if destroyed.clone().any(|root| self.is_threshold(shares[root])) {

@@ -342,7 +342,8 @@ fn search(bug: Option<InjectedBug>) -> SearchResult {
     let first = State::first();
     let mut states = vec![(first, 0, "")];
     let mut known = HashSet::from([first.number()]);
-    let (mut at, mut destroyed) = (0, 0);
+    let mut at = 0;
+    let mut destroyed = 0;
     let mut found = None;
     while at < states.len() {
         let state = states[at].0;

@@ -150,10 +150,12 @@ fn attack(bug: Option<InjectedBug>) -> Totals {
     let mut totals = Totals::default();
     for seed in 0..HISTORIES {
         let mut choices = Choices::new(seed);
-        let (arity, levels) = ([2, 4, 8][choices.below(3)], 2 + choices.below(3));
+        let arity = [2, 4, 8][choices.below(3)];
+        let levels = 2 + choices.below(3);
         let mut tree = Tree::new(arity, levels, bug);
         let slots = arity.pow(levels as u32).min(SLOTS_MAX);
-        let (mut alive, mut erased) = (BTreeMap::new(), Vec::new());
+        let mut alive = BTreeMap::new();
+        let mut erased = Vec::new();
         for _ in 0..3 + choices.below(23) {
             for _ in 0..choices.below(13) {
                 let slot = choices.below(slots);

@@ -162,7 +162,8 @@ impl Cluster {
 
     /// Replaces the commitment to `from` with the one to `to` wherever it is stored.
     pub fn forge_commitment(&mut self, from: &RootKey, to: &RootKey) {
-        let (from, to) = (from.commitment(), to.commitment());
+        let from = from.commitment();
+        let to = to.commitment();
         for value in self.rows.0.values_mut() {
             if let Some(at) = value.windows(32).position(|part| part == from) {
                 value[at..at + 32].copy_from_slice(&to);

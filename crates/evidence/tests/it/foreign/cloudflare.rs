@@ -58,7 +58,8 @@ fn they_verify_our_cosignatures() {
 
 #[test]
 fn they_verify_our_proofs() {
-    let (new, old) = (checkpoint(SIZE), checkpoint(OLD_SIZE));
+    let new = checkpoint(SIZE);
+    let old = checkpoint(OLD_SIZE);
     let proof = theirs(proof().hashes());
     let leaf = record_hash(&leaf(INDEX));
     check_record(&proof, SIZE, Hash(*new.root()), INDEX, leaf).unwrap();

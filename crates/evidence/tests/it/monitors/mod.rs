@@ -429,10 +429,8 @@ fn a_fork_is_noticed() {
 #[test]
 fn monitor_follows_the_log_into_the_next_incarnation() {
     let next = format!("{ORIGIN}/2");
-    let (first, last) = (
-        LogFixture::until_switch().checkpoint(),
-        LogFixture::in_full().checkpoint(),
-    );
+    let first = LogFixture::until_switch().checkpoint();
+    let last = LogFixture::in_full().checkpoint();
     let as_next = |fixture: &LogFixture| {
         let checkpoint = fixture.checkpoint();
         Checkpoint::new(&next, checkpoint.size(), *checkpoint.root(), Vec::new()).unwrap()
@@ -444,7 +442,8 @@ fn monitor_follows_the_log_into_the_next_incarnation() {
     // The backup predates the last checkpoint seen, and is still checked against the first.
     let early = LogFixture::until_switch().and(restored(2));
     let (monitor, lost) = run_monitor_after(&next, &[&first, &last], &early);
-    let (size, seen) = (first.size(), last.size());
+    let size = first.size();
+    let seen = last.size();
     assert_eq!(lost, [Problem::Lost { life: 2, size, seen }]);
     assert_eq!(monitor.reach(&as_next(&early)), Ok(()));
     let (_, forked) = run_monitor_after(&next, &[&first], &early.put("fenced", for_another_reason()));
@@ -459,7 +458,8 @@ fn monitor_follows_the_log_into_the_next_incarnation() {
     assert_eq!(skipped, [Problem::WrongLife { said: 3, wanted: 2 }]);
     // An old-cluster node's attestation does not apply to the new epoch with the same number.
     let again = LogFixture::until_switch().and(restored(2)).and(attested(1, 1));
-    let (node, error) = (1, AttestationError::FormerLife);
+    let node = 1;
+    let error = AttestationError::FormerLife;
     assert_eq!(
         run_monitor_after(&next, &[], &again).1,
         [Problem::Forged { node, error }]

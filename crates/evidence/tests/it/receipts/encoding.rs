@@ -11,7 +11,8 @@ use crate::log_fixture::{
 /// Verifies the three files as an auditor would.
 fn check(receipt: &[u8], policy: &[u8], ticket: &[u8]) -> Option<Result<Verdict, Failed>> {
     let receipt = Receipt::parse(receipt).ok()?;
-    let (policy, ticket) = (Policy::parse(policy).ok()?, Ticket::parse(ticket).ok()?);
+    let policy = Policy::parse(policy).ok()?;
+    let ticket = Ticket::parse(ticket).ok()?;
     Some(verify(&receipt, &policy, with_ticket(&ticket)))
 }
 

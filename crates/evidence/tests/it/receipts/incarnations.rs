@@ -21,7 +21,8 @@ fn next_log_key() -> LogKey {
 }
 
 fn next_policy() -> Policy {
-    let (before, next) = (log_key(), next_log_key());
+    let before = log_key();
+    let next = next_log_key();
     let text = policy_text().replace(&before.verifier().to_string(), &next.verifier().to_string());
     Policy::parse(text.as_bytes()).unwrap()
 }

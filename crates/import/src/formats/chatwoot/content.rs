@@ -18,7 +18,8 @@ pub(super) fn add(message: &Value, turn: Turn, chat: &mut Chat) -> Result<(), Ma
         texts::count_deleted(turn.key, chat);
         return Ok(());
     }
-    let (mut texts, email) = (Texts::default(), &details["email"]);
+    let mut texts = Texts::default();
+    let email = &details["email"];
     texts.add_subject(email["subject"].as_str().unwrap_or_default());
     match fields::text(&message["content"], "content")? {
         "" => {

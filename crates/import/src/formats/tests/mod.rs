@@ -20,7 +20,8 @@ fn read_with(
     let passes = Passes::of_bytes(file);
     let settings = Settings::new(options);
     let Selection { format, files, .. } = Selection::of_file(passes, &settings).unwrap();
-    let (mut chats, mut rejected) = (Vec::<Chat>::new(), Vec::new());
+    let mut chats = Vec::<Chat>::new();
+    let mut rejected = Vec::new();
     let read = groups::read(&files, (format, &settings), held_bytes_max, &mut |next| {
         match next {
             Ok(chat) => chats.push(chat),

@@ -41,7 +41,8 @@ impl<'a> Entries<'a> {
     /// Returns `None` if the chat exceeds its limit.
     pub(super) fn of(transcript: &'a Transcript, form: &Form, calendar: &Calendar) -> Option<Self> {
         let text_bytes = transcript.content.text.len();
-        let (mut entries, mut has_crlf_inside) = (Self::default(), false);
+        let mut entries = Self::default();
+        let mut has_crlf_inside = false;
         for line in transcript.lines().filter(|line| !line.text.trim().is_empty()) {
             if let Some(header) = form.read(line.text) {
                 entries.all.push(Entry::new(line, header));
@@ -113,7 +114,8 @@ impl<'a> Entries<'a> {
     /// author is a message anyway, because a phone's clock can be wrong.
     fn join_out_of_order(&mut self, order: DateOrder, now: Millis) {
         let mut counts = HashMap::<&str, usize>::new();
-        let (mut next, mut nexts) = (now + 24 * HOUR, Vec::new());
+        let mut next = now + 24 * HOUR;
+        let mut nexts = Vec::new();
         for entry in self.all.iter().rev() {
             nexts.push(next);
             if let Some(author) = &entry.author {
@@ -122,7 +124,9 @@ impl<'a> Entries<'a> {
             }
         }
         // The time of the preceding entry, if that is a message.
-        let (mut last, mut inner, mut early) = (None, Vec::new(), Vec::new());
+        let mut last = None;
+        let mut inner = Vec::new();
+        let mut early = Vec::new();
         for (entry, next) in self.all.iter().zip(nexts.into_iter().rev()) {
             let time = entry.at(order);
             let misfits = |last: Millis, margin: Millis| {

@@ -73,7 +73,8 @@ impl Frame {
 
 /// Replaces each year of four digits with `Y`, each other number with `9`, and words with `w`.
 fn pattern(time: &str) -> String {
-    let (time, mut pattern) = (normalized(time), String::new());
+    let time = normalized(time);
+    let mut pattern = String::new();
     let mut rest = time.trim();
     while let Some(first) = rest.chars().next() {
         let is_other = |c: char| c.is_ascii_digit() != first.is_ascii_digit();

@@ -193,7 +193,8 @@ impl Filling<'_, '_> {
     /// Leaves the conversation's place at its first message, or at the error.
     fn fill(&self, entries: &[Entry<'_>], chat: &mut Chat) -> Result<(), Malformed> {
         let system_names = system::names(entries, self.transcript, self.settings);
-        let (mut number, mut first_line) = (0, None);
+        let mut number = 0;
+        let mut first_line = None;
         for (index, entry) in entries.iter().enumerate() {
             chat.place.line = entry.line.number;
             let Some(author) = entry.author.as_deref() else {

@@ -37,8 +37,10 @@ impl Transcript {
     pub(super) fn read(file: &Passes) -> Result<Self, Failure> {
         let unreadable = |error| file.failure(&error);
         let (reader, encoding) = decode::open(file.open()?).map_err(unreadable)?;
-        let (mut reader, mut bytes) = (BufReader::new(reader), Vec::new());
-        let (mut content, mut repaired_line) = (Decoded::default(), None);
+        let mut reader = BufReader::new(reader);
+        let mut bytes = Vec::new();
+        let mut content = Decoded::default();
+        let mut repaired_line = None;
         for number in 1.. {
             let place = Place::line(number).in_file(file.name);
             bytes.clear();
@@ -68,7 +70,8 @@ impl Transcript {
     }
 
     pub(super) fn lines(&self) -> impl Iterator<Item = Line<'_>> {
-        let (all, mut start) = (self.content.text.as_str(), 0);
+        let all = self.content.text.as_str();
+        let mut start = 0;
         (1..).zip(all.split_inclusive('\n')).map(move |(number, text)| {
             let line = Line {
                 number,
@@ -125,7 +128,9 @@ impl Transcript {
                 form.read(line)
             }
         };
-        let (mut digest, mut open, mut found) = (FileDigest::default(), None, None);
+        let mut digest = FileDigest::default();
+        let mut open = None;
+        let mut found = None;
         let mut close = |open: Option<(usize, bool)>, end| {
             if let Some((start, has_author)) = open {
                 let text = self.text(start, end);

@@ -33,11 +33,13 @@ const SIZE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Balances whenever this node leads the control group, until it stops.
 pub(crate) async fn balance(shared: Arc<NodeContext>) -> Result<(), NodeError> {
-    let (mut changed, mut absences) = (shared.groups()?.watch_table(), Absences::default());
+    let mut changed = shared.groups()?.watch_table();
+    let mut absences = Absences::default();
     if changed.wait_for(Option::is_some).await.is_err() {
         return Ok(());
     }
-    let (mut sizes_due, mut swaps) = (Instant::now() + SIZE_INTERVAL, Swaps::default());
+    let mut sizes_due = Instant::now() + SIZE_INTERVAL;
+    let mut swaps = Swaps::default();
     // The groups are gone when the node is shutting down.
     while let Ok(groups) = shared.groups() {
         changed.mark_unchanged();
@@ -112,7 +114,9 @@ async fn make(groups: &Groups, table: &ReplicaTable, change: Change) -> bool {
     let Some(before) = table.group(group) else {
         return false;
     };
-    let (from, to, version) = (before.target(), target.nodes.clone(), before.version);
+    let from = before.target();
+    let to = target.nodes.clone();
+    let version = before.version;
     let is_made = propose(
         groups,
         ReplicaCommand::Place {

@@ -93,13 +93,11 @@ impl Absences {
     ) -> Result<Candidates, Fault> {
         let rows = groups.control().with_view(storing_nodes)??;
         let answers = join_all(rows.iter().map(|(row, ..)| ask(shared, row.id))).await;
-        let (before, drained) = (
-            std::mem::take(&mut self.0),
-            groups
-                .table()
-                .map(|table| table.drained.clone())
-                .unwrap_or_default(),
-        );
+        let before = std::mem::take(&mut self.0);
+        let drained = groups
+            .table()
+            .map(|table| table.drained.clone())
+            .unwrap_or_default();
         let mut candidates = Candidates::default();
         for ((row, is_suspended, leaves), answer) in rows.into_iter().zip(answers) {
             // The directory lacks a node whose site the policy no longer allows.
@@ -156,15 +154,14 @@ pub fn domain(site: &str, settings: ReplicaSettings) -> &str {
 
 /// Returns each node's row, whether it is suspended, and whether its removal has started.
 fn storing_nodes(view: &dyn StateView) -> Result<Vec<(NodeRow, bool, bool)>, Fault> {
-    let (storing, suspended) = (control::storing_nodes(view)?, control::suspended(view)?);
+    let storing = control::storing_nodes(view)?;
+    let suspended = control::suspended(view)?;
     let rows = control::nodes(view)?
         .into_iter()
         .filter(|row| storing.contains(&row.id));
     rows.map(|row| {
-        let (is_suspended, leaves) = (
-            suspended.contains(&row.id),
-            control::pending_removal(view, row.id)?.is_some(),
-        );
+        let is_suspended = suspended.contains(&row.id);
+        let leaves = control::pending_removal(view, row.id)?.is_some();
         Ok((row, is_suspended, leaves))
     })
     .collect()

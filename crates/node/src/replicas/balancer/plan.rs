@@ -65,7 +65,8 @@ pub(crate) fn next_change(table: &ReplicaTable, nodes: &Candidates, is_paused: b
             && nodes.majority_responds(&group.replicas)
             && group.target().iter().all(|node| nodes.responds(*node))
     };
-    let (shards, mut loads) = (table.shards(), BTreeMap::new());
+    let shards = table.shards();
+    let mut loads = BTreeMap::new();
     for (id, group) in table.by_id() {
         group
             .target()
@@ -163,8 +164,10 @@ impl Planner<'_> {
             .filter(|(_, group)| self.has_quorum(group))
             .filter_map(|(id, group)| {
                 let weight = weight(&self.shards, id);
-                let (current, (after, nodes)) = (group.target(), self.best_nodes(group, weight)?);
-                let (before, added) = (self.cost(&current, &current, weight), &nodes - &current);
+                let current = group.target();
+                let (after, nodes) = self.best_nodes(group, weight)?;
+                let before = self.cost(&current, &current, weight);
+                let added = &nodes - &current;
                 let is_quiet = !group.is_moving()
                     && group.phase == GroupPhase::Running
                     && !group.deleting.iter().any(|node| self.nodes.responds(*node))
@@ -187,11 +190,10 @@ impl Planner<'_> {
 
     /// `None` if too few nodes can take the group.
     fn best_nodes(&self, group: &GroupReplicas, weight: usize) -> Option<(Cost, NodeSet)> {
-        let (current, all) = (
-            group.target(),
-            self.nodes
-                .filter(|node| self.nodes.status(node) != Status::Leaves),
-        );
+        let current = group.target();
+        let all = self
+            .nodes
+            .filter(|node| self.nodes.status(node) != Status::Leaves);
         let sets = self.table.sets.iter().filter(|_| !self.table.settings.is_manual);
         let choices = sets
             .map(|set| self.choose((group, weight), set, false))
@@ -210,7 +212,9 @@ impl Planner<'_> {
         pool: &NodeSet,
         keeps_current: bool,
     ) -> NodeSet {
-        let (current, nodes, mut chosen) = (group.target(), self.nodes, NodeSet::new());
+        let current = group.target();
+        let nodes = self.nodes;
+        let mut chosen = NodeSet::new();
         let is_wanted = |node: NodeId| pool.contains(&node) && nodes.stays(node);
         let mut rest = nodes.filter(|node| match current.contains(&node) {
             true => nodes.status(node) != Status::Leaves,
@@ -222,7 +226,8 @@ impl Planner<'_> {
                     .iter()
                     .filter(|it| nodes.domain(**it) == nodes.domain(*node))
                     .count();
-                let (is_new, load) = (!current.contains(node), self.load(*node, &current, weight));
+                let is_new = !current.contains(node);
+                let load = self.load(*node, &current, weight);
                 (
                     !is_wanted(*node),
                     !nodes.stays(*node),

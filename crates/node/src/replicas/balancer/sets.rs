@@ -24,7 +24,8 @@ pub(super) fn arrange(
     nodes: &Candidates,
     replicas: usize,
 ) -> Vec<NodeSet> {
-    let (by_domain, domains) = (by_domain(members, nodes), nodes.domains(members).min(replicas));
+    let by_domain = by_domain(members, nodes);
+    let domains = nodes.domains(members).min(replicas);
     let can_spread = |count: &usize| {
         by_domain
             .iter()
@@ -83,7 +84,8 @@ impl Shape<'_> {
         let mut former = Vec::from_iter(former.iter().map(|set| set & members));
         former.sort_by_key(|set| Reverse(set.len()));
         former.resize(self.count, NodeSet::new());
-        let (mut sets, mut free) = (vec![NodeSet::new(); self.count], members.clone());
+        let mut sets = vec![NodeSet::new(); self.count];
+        let mut free = members.clone();
         for (set, former) in sets.iter_mut().zip(&former) {
             for node in former {
                 if self.takes(set, *node) && free.remove(node) {

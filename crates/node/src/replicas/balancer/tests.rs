@@ -79,7 +79,8 @@ fn copies(before: &ReplicaTable, after: &ReplicaTable) -> usize {
 #[test]
 fn nine_nodes_form_three_even_sets_however_they_arrived() {
     for domains in ["aaaaaaaaa", "abcabcabc", "aaabbbccc"] {
-        let (all, mut grown) = (nodes(domains), table(18, &nodes(&domains[..3])));
+        let all = nodes(domains);
+        let mut grown = table(18, &nodes(&domains[..3]));
         assert_eq!(leads(&grown, &all)[0], 18, "three nodes have one leader");
         for count in 4..=9 {
             settle(&mut grown, &nodes(&domains[..count]));
@@ -99,7 +100,8 @@ fn nine_nodes_form_three_even_sets_however_they_arrived() {
 
 #[test]
 fn a_fourth_node_gets_its_part_and_nothing_else_moves() {
-    let (before, four) = (table(12, &nodes("aaa")), nodes("aaaa"));
+    let before = table(12, &nodes("aaa"));
+    let four = nodes("aaaa");
     let mut after = before.clone();
     settle(&mut after, &four);
     assert_eq!(
@@ -210,7 +212,8 @@ fn a_move_whose_source_is_dead_delays_no_repair() {
 
 #[test]
 fn a_node_takes_part_in_one_move_and_a_move_to_a_dead_node_is_redirected() {
-    let (mut table, all) = (table(4, &nodes("aaa")), nodes("aaaa"));
+    let mut table = table(4, &nodes("aaa"));
+    let all = nodes("aaaa");
     start_moves(&mut table, &all);
     assert_eq!(loads(&table, &all), [4, 4, 4, 1]);
     start_moves(&mut table, &edit(all, 4, dead));
@@ -252,7 +255,8 @@ fn one_or_four_groups_split_until_nine_nodes_have_nearly_equal_parts() {
 
 #[test]
 fn a_large_group_splits_unless_it_is_being_trimmed_or_lacks_a_majority_or_space() {
-    let (all, table) = (nodes("aaa"), table(2, &nodes("aaa")));
+    let all = nodes("aaa");
+    let table = table(2, &nodes("aaa"));
     let chosen = |nodes: &Candidates, phase: proto::GroupPhase| {
         let described = [(0, 99), (1, 64), (2, 65)].map(|(id, gib): (u32, u64)| proto::Group {
             id,
@@ -262,7 +266,8 @@ fn a_large_group_splits_unless_it_is_being_trimmed_or_lacks_a_majority_or_space(
         });
         splits::of_oversized(&table, nodes, &described)
     };
-    let (running, group) = (proto::GroupPhase::Unspecified, GroupId(2));
+    let running = proto::GroupPhase::Unspecified;
+    let group = GroupId(2);
     let one_away = edit(all.clone(), 3, dead);
     assert_eq!(
         chosen(&one_away, running),
@@ -278,7 +283,8 @@ fn a_large_group_splits_unless_it_is_being_trimmed_or_lacks_a_majority_or_space(
 
 #[test]
 fn restored_groups_wait_for_the_operator_and_then_each_set_loads_its_part() {
-    let (all, phase) = (nodes("abcabc"), GroupPhase::Unloaded);
+    let all = nodes("abcabc");
+    let phase = GroupPhase::Unloaded;
     let source = |is_started| {
         Some(RestoreSource {
             name: String::new(),
@@ -331,7 +337,8 @@ fn fewest_pairs(set: &NodeSet, all: &Candidates, count: usize) -> usize {
 
 #[test]
 fn five_replicas_leave_their_set_rather_than_have_a_majority_in_one_domain() {
-    let (mut table, all) = (table(1, &nodes("cabac")), edit(nodes("cabacccbabbc"), 2, dead));
+    let mut table = table(1, &nodes("cabac"));
+    let all = edit(nodes("cabacccbabbc"), 2, dead);
     table.settings.replicas = 5;
     settle(&mut table, &all);
     assert_eq!(fewest_pairs(&table.groups[0].replicas, &all, 5), 2);

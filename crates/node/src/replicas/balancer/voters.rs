@@ -60,7 +60,8 @@ impl Swaps {
 /// exported. Former holders that have not attested could otherwise add up to a threshold, and block DESTROYED.
 fn last_reshare_is_complete(view: &dyn StateView, voters: &NodeSet) -> Result<bool, Fault> {
     let commitments = control::root(view)?.and_then(|root| root.commitments);
-    let (destruction, members) = (DestructionStatus::read(view)?, control::admitted(view)?);
+    let destruction = DestructionStatus::read(view)?;
+    let members = control::admitted(view)?;
     let earlier = control::epoch(view)?.and_then(|now| now.epoch.checked_sub(1));
     let mut unattested = earlier
         .into_iter()

@@ -92,7 +92,8 @@ impl<'a> Sender<'a> {
         frames: mpsc::Sender<Bytes>,
         mut responses: Responses,
     ) -> Result<Infallible, TransportError> {
-        let (link, mut timer) = (self.link, pin!(sleep_until(Instant::now())));
+        let link = self.link;
+        let mut timer = pin!(sleep_until(Instant::now()));
         loop {
             self.substreams.retain(|(_, substream)| !substream.has_ended());
             let now = Instant::now();
@@ -171,7 +172,8 @@ impl<'a> Sender<'a> {
     }
 
     fn send(&mut self, permit: mpsc::Permit<'_, Bytes>) {
-        let (now, mut parts) = (Instant::now(), Vec::new());
+        let now = Instant::now();
+        let mut parts = Vec::new();
         self.unanswered.retain(|_, response| !response.is_closed());
         for call in self.unsent.drain(..self.unsent.len().min(PARTS_MAX / 2)) {
             self.last_id += 1;
@@ -183,7 +185,9 @@ impl<'a> Sender<'a> {
                 body: call.body,
             });
         }
-        let (mut bytes, mut served, mut has_entries) = (0, 0, false);
+        let mut bytes = 0;
+        let mut served = 0;
+        let mut has_entries = false;
         while bytes < FRAME_BYTES
             && let Some((id, substream)) = self.substreams.get_mut(served)
         {

@@ -197,7 +197,8 @@ impl PeerTransport for Link {
         body: Bytes,
         timeout: Duration,
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
-        let (net, from) = (Arc::clone(&self.net), self.from);
+        let net = Arc::clone(&self.net);
+        let from = self.from;
         let key = (from, to.id.0, kind.number());
         *net.calls.lock().unwrap().entry(key).or_default() += 1;
         Box::pin(async move {
@@ -225,7 +226,9 @@ impl PeerTransport for Link {
         requests: BoxStream<'static, Bytes>,
         _connect_timeout: Duration,
     ) -> BoxFuture<'static, Result<BoxStream<'static, Result<Bytes, TransportError>>, TransportError>> {
-        let (net, from, to) = (Arc::clone(&self.net), self.from, to.id);
+        let net = Arc::clone(&self.net);
+        let from = self.from;
+        let to = to.id;
         *net.streams.lock().unwrap().entry((from, to.0)).or_default() += 1;
         Box::pin(async move {
             let node = net.node(from, to)?;
@@ -255,7 +258,9 @@ impl PeerTransport for Link {
         chunks: BoxStream<'static, Result<Bytes, std::io::Error>>,
         _timeout: Duration,
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
-        let (net, from, to) = (Arc::clone(&self.net), self.from, to.id);
+        let net = Arc::clone(&self.net);
+        let from = self.from;
+        let to = to.id;
         Box::pin(async move {
             let node = net.node(from, to)?;
             let damaging = Arc::clone(&net);

@@ -22,7 +22,8 @@ pub(super) fn deadline_name(tenant: Kid, due: TimeMs, breach: &[u8]) -> RecordNa
 
 /// Returns the earliest deadline of any tenant. It needs no key.
 pub fn earliest_deadline(view: &dyn StateView) -> Result<Option<TimeMs>, Fault> {
-    let (mut after, mut earliest) = (None, None);
+    let mut after = None;
+    let mut earliest = None;
     for _ in 0..TENANTS_MAX {
         let Some((name, _)) = record::scan_all(view, Collection::BreachDeadline, after.as_ref(), 1)?.pop()
         else {

@@ -65,7 +65,8 @@ fn is_earlier_change(stored: &StoredBreach, entry: &LedgerEntry) -> bool {
 /// Adds an entry to what is listed of its owner.
 fn add_entry(person: &mut AffectedPerson, entry: &LedgerEntry) {
     person.changed |= is_change(entry);
-    let (ids, id) = (&mut person.conversation_ids, hex::encode(&entry.conversation));
+    let ids = &mut person.conversation_ids;
+    let id = hex::encode(&entry.conversation);
     if let Err(at) = ids.binary_search(&id)
         && !id.is_empty()
         && ids.len() < CONVERSATIONS_MAX
@@ -82,7 +83,8 @@ impl AccountabilityService {
         breach: &StoredBreach,
         after: Option<RecordName>,
     ) -> ApiResult<LedgerRows> {
-        let (groups, (since, until)) = (&self.context.groups, period(breach));
+        let groups = &self.context.groups;
+        let (since, until) = period(breach);
         let first = if keeps_reads(breach) { 0 } else { since };
         // An entry is under the key of the day on which it was stored. That may be much later, or by another clock.
         let is_relevant = |day: Day| day.0 + 1 >= TimeMs(first).day().0;
@@ -119,7 +121,8 @@ impl AccountabilityService {
 
     /// Reads the ledger from its first day, until it finds a change from before a breach.
     async fn has_earlier_change(&self, tenant: Kid, breach: &StoredBreach) -> ApiResult<bool> {
-        let (groups, hours) = (&self.context.groups, 0..=period(breach).0 / HOUR_MS);
+        let groups = &self.context.groups;
+        let hours = 0..=period(breach).0 / HOUR_MS;
         for (_, kid) in groups.control().with_view(|view| day_keys(view, tenant))?? {
             let mut rows = LedgerRows::start(groups, vec![kid], hours.clone(), None).await?;
             while let Some(batch) = rows.next(groups).await? {
@@ -141,7 +144,8 @@ impl AccountabilityService {
         breach: &StoredBreach,
         progress: &AtomicU64,
     ) -> ApiResult<Extent> {
-        let (mut rows, mut tally) = (self.rows_of(tenant, breach, None).await?, Tally::default());
+        let mut rows = self.rows_of(tenant, breach, None).await?;
+        let mut tally = Tally::default();
         while let Some(batch) = self.next_in_scope(&mut rows, tenant, breach).await? {
             for (owner, entry) in batch {
                 tally.add(owner, entry);

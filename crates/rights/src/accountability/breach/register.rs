@@ -263,7 +263,8 @@ impl AccountabilityService {
     async fn try_update_breach(&self, tenant: &TenantId, request: &UpdateBreachRequest) -> ApiResult<Breach> {
         let mut read = self.named_breach(tenant, &request.breach_id).await?;
         let old = read.value.breach.take().unwrap_or_default();
-        let (since, until) = (old.since_time, old.until_time);
+        let since = old.since_time;
+        let until = old.until_time;
         let breach = updated(old, request.clone());
         // A period that is only closed or extended still includes what was counted.
         let end = until.or(read.value.reported.and_then(|it| it.time));
@@ -330,7 +331,8 @@ impl AccountabilityService {
         expected: Expected,
         stored: &StoredBreach,
     ) -> ApiResult<()> {
-        let (records, tenant) = (self.context.records(), name.owner);
+        let records = self.context.records();
+        let tenant = name.owner;
         let breach = stored.breach.as_ref();
         let deadline = deadline_name(tenant, stored_time(breach.and_then(|it| it.due_time)), &name.id);
         let listing = match breach.is_some_and(awaits_notification) {
@@ -352,10 +354,8 @@ impl AccountabilityService {
     }
 
     fn reported(&self, stored: Vec<Opened<StoredBreach>>) -> Vec<Breach> {
-        let (breaches, now) = (
-            stored.into_iter().filter_map(|it| it.value.breach),
-            stored_time(self.context.now()),
-        );
+        let breaches = stored.into_iter().filter_map(|it| it.value.breach);
+        let now = stored_time(self.context.now());
         breaches.map(|breach| with_deadline(breach, now)).collect()
     }
 

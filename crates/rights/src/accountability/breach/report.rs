@@ -111,7 +111,8 @@ impl AccountabilityService {
         progress: &AtomicU64,
     ) -> ApiResult<BreachReport> {
         let read = self.named_breach(tenant_id, id).await?;
-        let (tenant, breach) = (read.name.owner, read.value.breach.clone().unwrap_or_default());
+        let tenant = read.name.owner;
+        let breach = read.value.breach.clone().unwrap_or_default();
         let lines = |lines: &[&str]| lines.iter().map(|line| (*line).to_owned()).collect::<Vec<_>>();
         let mut gaps = Vec::new();
         let (extent, limitations) = match breach.scope() {

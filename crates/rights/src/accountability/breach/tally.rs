@@ -125,7 +125,8 @@ mod tests {
 
     #[test]
     fn a_person_counts_once_for_each_kind_of_change_and_an_erased_one_only_as_a_request() {
-        let (mut tally, [anna, ben, carl, tenant]) = (Tally::default(), [1, 2, 3, 4].map(|n| Kid([n; 16])));
+        let mut tally = Tally::default();
+        let [anna, ben, carl, tenant] = [1, 2, 3, 4].map(|n| Kid([n; 16]));
         tally.add(anna, entry(ChangeKind::Unspecified, b"a", 5));
         tally.add(anna, entry(ChangeKind::Edit, b"a", 1));
         tally.add(anna, entry(ChangeKind::Edit, b"b", 9));

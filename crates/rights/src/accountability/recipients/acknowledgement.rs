@@ -73,7 +73,8 @@ impl AccountabilityService {
             return Ok(0);
         };
         self.context.records().barriers(first).await?;
-        let (mut batch, mut count) = (WriteRecords::default(), 0);
+        let mut batch = WriteRecords::default();
+        let mut count = 0;
         for (name, version) in items {
             let read = self.context.records().fetch::<OutboxItem>(name).await?;
             let Some(item) = read
@@ -113,10 +114,8 @@ impl AccountabilityService {
         tenant: &TenantId,
         request: WaiveNotificationRequest,
     ) -> ApiResult<WaiveNotificationResponse> {
-        let (erasure, ground) = (
-            ErasureId(id16("erasure_id", &request.erasure_id)?),
-            request.ground(),
-        );
+        let erasure = ErasureId(id16("erasure_id", &request.erasure_id)?);
+        let ground = request.ground();
         if ground == WaiverGround::Unspecified {
             return Err(ApiError::invalid("ground", "must be a known ground"));
         }

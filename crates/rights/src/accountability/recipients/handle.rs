@@ -50,7 +50,8 @@ impl AccountabilityService {
         request: GetHandlesRequest,
     ) -> ApiResult<GetHandlesResponse> {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
-        let (tenant, kid) = (self.context.known_tenant(tenant).await?, subject.kid()?);
+        let tenant = self.context.known_tenant(tenant).await?;
+        let kid = subject.kid()?;
         let recipients = self.gate.policy_of(subject.tenant)?.recipients.into_iter();
         let handles = recipients.map(|it| (it.name.clone(), handle(&tenant, &it.name, &kid.0)));
         Ok(GetHandlesResponse {

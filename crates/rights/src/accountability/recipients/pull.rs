@@ -76,10 +76,8 @@ impl AccountabilityService {
         is_caller_blocked: bool,
     ) -> ApiResult<PullNotificationsResponse> {
         caller.check_recipient(&request.recipient)?;
-        let (size, groups) = (
-            page_size(request.page_size)?,
-            1 + data_lists(&self.context.groups),
-        );
+        let size = page_size(request.page_size)?;
+        let groups = 1 + data_lists(&self.context.groups);
         let start = decode_cursor(&request.page_token, |group, _| group < groups)?;
         let outbox = Outbox::named(self.context.start_call(tenant_id).await?, &request.recipient)?;
         let rules = self.gate.rules(outbox.tenant)?;
@@ -185,7 +183,8 @@ impl Pull<'_> {
         if start.is_empty() {
             start.push(start_of(&context.groups, list.saturating_sub(1)).0);
         }
-        let (prefix, rows) = (self.outbox.name(Collection::Update, &[]), self.size + 1);
+        let prefix = self.outbox.name(Collection::Update, &[]);
+        let rows = self.size + 1;
         let mut after = self.outbox.name(Collection::Update, &start);
         context.barrier_of(context.groups.of_shard(after.shard())).await?;
         loop {
@@ -236,7 +235,8 @@ impl Pull<'_> {
 
     /// Adds an item to the page unless it is held back.
     async fn add(&mut self, opened: Opened<OutboxItem>) -> ApiResult<()> {
-        let (accountability, item) = (self.accountability, &opened.value);
+        let accountability = self.accountability;
+        let item = &opened.value;
         let person = item.people.first().map(|kid| stored_kid(kid)).transpose()?;
         let mut notification = Notification {
             id: notification_id(&opened.name, opened.version),
@@ -286,11 +286,10 @@ impl Pull<'_> {
     /// Whether the recipient may yet be notified of an earlier end of a purpose, and would then delete a newer update.
     async fn has_pending_end(&mut self, person: Kid, purpose: &str) -> ApiResult<bool> {
         if self.ends.is_none() {
-            let (records, prefix) = (
-                self.accountability.context.records(),
-                self.outbox.name(Collection::Outbox, &[]),
-            );
-            let (mut ends, mut after) = (PendingEnds::default(), None);
+            let records = self.accountability.context.records();
+            let prefix = self.outbox.name(Collection::Outbox, &[]);
+            let mut ends = PendingEnds::default();
+            let mut after = None;
             for _ in 0..SCAN_MAX / PAGE_MAX {
                 let (page, last) = records
                     .fetch_page::<OutboxItem>(&prefix, after.as_ref(), PAGE_MAX)
@@ -321,7 +320,8 @@ impl Pull<'_> {
 
     /// Adds a person's attributes to an update, and returns whether the recipient may have them now.
     async fn disclose(&mut self, person: Kid, update: &mut Notification) -> ApiResult<bool> {
-        let (accountability, tenant) = (self.accountability, self.outbox.tenant);
+        let accountability = self.accountability;
+        let tenant = self.outbox.tenant;
         let rules = accountability.gate.rules(tenant)?;
         let purpose = update.purposes.first().and_then(|name| rules.purpose(name));
         let Some(purpose) = purpose.filter(|it| it.recipients.iter().any(|name| name == self.name)) else {

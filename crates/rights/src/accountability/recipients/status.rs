@@ -26,7 +26,8 @@ impl AccountabilityService {
         _request: ListRecipientsRequest,
     ) -> ApiResult<ListRecipientsResponse> {
         let tenant = self.context.start_call(tenant).await?;
-        let (policy, documents) = (self.gate.policy_of(tenant)?, self.documents(tenant)?);
+        let policy = self.gate.policy_of(tenant)?;
+        let documents = self.documents(tenant)?;
         let recipients = self.recipient_statuses(tenant, &policy, &documents).await?;
         Ok(ListRecipientsResponse { recipients })
     }
@@ -37,7 +38,8 @@ impl AccountabilityService {
         policy: &ProcessingPolicy,
         documents: &[Document],
     ) -> ApiResult<Vec<RecipientStatus>> {
-        let (today, mut statuses) = (self.context.groups.clock().date_or_own().day(), Vec::new());
+        let today = self.context.groups.clock().date_or_own().day();
+        let mut statuses = Vec::new();
         for recipient in &policy.recipients {
             let (pending, oldest) = self.backlog(Outbox::new(tenant, &recipient.name)).await?;
             statuses.push(RecipientStatus {
@@ -53,8 +55,10 @@ impl AccountabilityService {
 
     /// Returns the number of items in the control group, and the time of the oldest that is due.
     async fn backlog(&self, outbox: Outbox) -> ApiResult<(u32, Option<TimeMs>)> {
-        let (prefix, mut after) = (outbox.name(Collection::Outbox, &[]), None);
-        let (mut pending, mut oldest) = (0, None);
+        let prefix = outbox.name(Collection::Outbox, &[]);
+        let mut after = None;
+        let mut pending = 0;
+        let mut oldest = None;
         for _ in 0..PAGES_MAX {
             let (page, last) = self
                 .context

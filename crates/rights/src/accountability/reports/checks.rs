@@ -389,7 +389,8 @@ fn cases(state: &TenantState) -> Vec<Finding> {
 fn breaches(state: &TenantState) -> Vec<Finding> {
     let mut check = Check::new("breaches", "Art. 33, 34");
     for breach in &state.breaches {
-        let (id, due) = (&breach.id, date(stored_time(breach.due_time)));
+        let id = &breach.id;
+        let due = date(stored_time(breach.due_time));
         if breach.awaits_notification {
             check.add(
                 if breach.overdue { Severity::Failure } else { Severity::Warning },

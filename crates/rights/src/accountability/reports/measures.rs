@@ -51,7 +51,8 @@ pub(super) fn measures(view: &dyn StateView, locations: &[Location]) -> Result<V
         count(nodes.len(), "site", "sites")
     );
     let custody = control::root(view)?.map(|root| {
-        let (threshold, holders) = (root.sharing.threshold, root.sharing.holders.len());
+        let threshold = root.sharing.threshold;
+        let holders = root.sharing.holders.len();
         match threshold {
             ..=1 => "The root key is not split: one server's key store is enough to reconstruct it.".to_owned(),
             _ => format!("The root key is split among {holders} servers, of which {threshold} are needed to reconstruct it."),

@@ -54,7 +54,8 @@ impl AccountabilityService {
         _request: GetRecordOfProcessingRequest,
     ) -> ApiResult<GetRecordOfProcessingResponse> {
         let tenant = self.context.start_call(tenant_id).await?;
-        let (policy, documents) = (self.gate.policy_of(tenant)?, self.documents(tenant)?);
+        let policy = self.gate.policy_of(tenant)?;
+        let documents = self.documents(tenant)?;
         self.ledger.flush_all_ledgers().await?;
         let record = self
             .record_of_processing((tenant_id, tenant), &policy, &documents)
@@ -68,11 +69,9 @@ impl AccountabilityService {
         policy: &ProcessingPolicy,
         documents: &[Document],
     ) -> ApiResult<RecordOfProcessing> {
-        let (time, control, locations) = (
-            self.context.now(),
-            self.context.groups.control(),
-            self.locations()?,
-        );
+        let time = self.context.now();
+        let control = self.context.groups.control();
+        let locations = self.locations()?;
         let today = stored_time(time).day();
         let is_recipient = |party: &str| policy.recipients.iter().any(|it| it.name == party);
         let others = documents

@@ -33,7 +33,8 @@ pub(super) struct TenantState {
 impl AccountabilityService {
     /// Reads the state of a tenant that has a policy.
     pub(super) async fn tenant_state(&self, tenant: Kid) -> ApiResult<TenantState> {
-        let (policy, documents) = (self.gate.policy_of(tenant)?, self.documents(tenant)?);
+        let policy = self.gate.policy_of(tenant)?;
+        let documents = self.documents(tenant)?;
         self.ledger.flush_all_ledgers().await?;
         let mut assessed = Vec::new();
         for dpia in documents
@@ -42,7 +43,8 @@ impl AccountabilityService {
         {
             assessed.extend(self.rights.policy_version(tenant, dpia.policy_version)?.purposes);
         }
-        let (now, breaches) = (stored_time(self.context.now()), self.breaches(tenant)?);
+        let now = stored_time(self.context.now());
+        let breaches = self.breaches(tenant)?;
         Ok(TenantState {
             now,
             assessed,
@@ -75,7 +77,8 @@ impl AccountabilityService {
             unreported_breaches: breaches.iter().filter(|it| it.awaits_notification).count() as u64,
             ..Totals::default()
         };
-        let (prefix, mut after) = (RecordName::new(Collection::Deadline, tenant, []), None);
+        let prefix = RecordName::new(Collection::Deadline, tenant, []);
+        let mut after = None;
         loop {
             let page = self
                 .context

@@ -174,7 +174,8 @@ impl Search<'_> {
             let changed = self.changed(wide.tenant, &mut changes).await?;
             self.reopen(&changed).await?;
         }
-        let (mut changes, mut frontier) = (wide.changes.clone(), self.scan(BUDGET).await?);
+        let mut changes = wide.changes.clone();
+        let mut frontier = self.scan(BUDGET).await?;
         // A conversation that got a message meanwhile has moved to a part of the index that the scan had passed.
         loop {
             let newest = self.progress.cursors.peek().copied();
@@ -209,7 +210,9 @@ impl Search<'_> {
         caller: &Caller,
         frontier: Option<Place>,
     ) -> ApiResult<(Vec<Hit>, Option<Place>)> {
-        let (desk, mut hits, mut bytes) = (self.desk, Vec::new(), 0);
+        let desk = self.desk;
+        let mut hits = Vec::new();
+        let mut bytes = 0;
         let places: Vec<Place> = self
             .matches
             .iter()

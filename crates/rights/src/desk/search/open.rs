@@ -21,7 +21,9 @@ const CONVERSATIONS_MAX: usize = 500_000;
 impl Search<'_> {
     /// Passes the barriers and selects the conversations.
     pub(super) async fn start(&mut self, conversation: Option<ConversationName>) -> ApiResult<Option<Wide>> {
-        let (desk, reader, subject) = (self.desk, self.reader.clone(), self.request.subject.as_str());
+        let desk = self.desk;
+        let reader = self.reader.clone();
+        let subject = self.request.subject.as_str();
         if let Some(name) = conversation {
             let read = desk
                 .chat
@@ -99,7 +101,8 @@ impl Search<'_> {
 
     /// Gives each new one of these conversations a cursor at its newest message in the range.
     pub(super) async fn open(&mut self, ids: &[ConversationId]) -> ApiResult<()> {
-        let (desk, before) = (self.desk, self.range.1);
+        let desk = self.desk;
+        let before = self.range.1;
         let tenant = desk.context.known_tenant(self.tenant_id).await?;
         let new = ids
             .iter()
@@ -178,7 +181,8 @@ impl Search<'_> {
 
     /// Starts these conversations again, without what the search index has excluded.
     pub(super) async fn reopen(&mut self, ids: &[ConversationId]) -> ApiResult<()> {
-        let (progress, changed) = (&mut self.progress, BTreeSet::from_iter(ids));
+        let progress = &mut self.progress;
+        let changed = BTreeSet::from_iter(ids);
         progress.cursors.retain(|place| !changed.contains(&place.1));
         for id in ids {
             progress.opened.remove(id);

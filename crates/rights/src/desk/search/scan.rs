@@ -22,7 +22,8 @@ const BATCH: ReadLimit = ReadLimit {
 impl Search<'_> {
     /// Scans until the page is certain or the budget is spent. Returns the newest place that is not scanned.
     pub(super) async fn scan(&mut self, budget: usize) -> ApiResult<Option<Place>> {
-        let (desk, start) = (self.desk, self.range.1);
+        let desk = self.desk;
+        let start = self.range.1;
         loop {
             let cursor = self.progress.cursors.peek().copied();
             let last = self.matches.first().filter(|_| self.matches.len() == self.size);
@@ -61,7 +62,8 @@ impl Search<'_> {
     /// Returns the query for the next batch at a cursor. `None` if no older message can match.
     fn batch_at(&self, (_, id, seq): Place) -> Option<OlderMessages> {
         let viewer = (*self.progress.opened.get(&id)?)?;
-        let (mut newest, mut limit) = (seq, BATCH);
+        let mut newest = seq;
+        let mut limit = BATCH;
         // Blocks count the notes, which a visitor's numbers do not.
         if let Some(blocks) = self.progress.blocks.get(&id).filter(|_| !viewer.is_visitor) {
             let in_block = |seq: u64| Some(seq.checked_sub(1)? % BLOCK_MESSAGES + 1);
@@ -80,7 +82,8 @@ impl Search<'_> {
 
     /// Reads the batches at a cursor and at the next ones from remote groups, and caches their conversations.
     async fn read_ahead(&mut self, cursor: Place) -> ApiResult<()> {
-        let (desk, mut earlier) = (self.desk, std::mem::take(&mut self.ahead));
+        let desk = self.desk;
+        let mut earlier = std::mem::take(&mut self.ahead);
         let next = Vec::from_iter(std::iter::from_fn(|| self.progress.cursors.pop()).take(AHEAD));
         self.progress.cursors.extend(&next);
         self.ahead
@@ -107,7 +110,8 @@ impl Search<'_> {
 
     /// The reader's place is that at the start of the scan. Each match is permitted again before it is returned.
     async fn scan_batch(&mut self, cursor: Place) -> ApiResult<()> {
-        let (desk, id) = (self.desk, cursor.1);
+        let desk = self.desk;
+        let id = cursor.1;
         let (Some(query), group) = (self.batch_at(cursor), desk.context.groups.of(&id)) else {
             return Ok(());
         };
@@ -115,10 +119,8 @@ impl Search<'_> {
         if group.is_remote() && !self.ahead.contains_key(&cursor) {
             self.read_ahead(cursor).await?;
         }
-        let (tenant, batch) = (
-            desk.context.known_tenant(self.tenant_id).await?,
-            self.ahead.remove(&cursor),
-        );
+        let tenant = desk.context.known_tenant(self.tenant_id).await?;
+        let batch = self.ahead.remove(&cursor);
         let Some(cached) = desk.in_use(&tenant, &id).await? else {
             return Ok(());
         };

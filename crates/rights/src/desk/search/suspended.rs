@@ -46,7 +46,8 @@ impl SuspendedScans {
 impl Search<'_> {
     /// Identifies the page of this search that starts before a place.
     fn digest(&self, wide: &Wide, (time, id, seq): Place) -> Option<[u8; 32]> {
-        let (request, mut e) = (self.request, Encoder::with_capacity(2_048));
+        let request = self.request;
+        let mut e = Encoder::with_capacity(2_048);
         e.u8(u8::from(self.reader == Reader::Tenant))
             .text(&request.query)
             .text(&request.purpose);

@@ -22,10 +22,8 @@ pub(super) fn time_zone(name: &str) -> Option<TimeZone> {
 /// Returns the end of a period of calendar months: the last millisecond of the day with the same number, or of
 /// the last day of a month that is too short (Regulation 1182/71, Art. 3(2)(c)).
 pub(super) fn end_of_months(start: TimeMs, months: u32, zone: &str) -> Option<TimeMs> {
-    let (start, zone) = (
-        Timestamp::from_millisecond(i64::try_from(start.0).ok()?).ok()?,
-        time_zone(zone)?,
-    );
+    let start = Timestamp::from_millisecond(i64::try_from(start.0).ok()?).ok()?;
+    let zone = time_zone(zone)?;
     let last_day = zone
         .to_datetime(start)
         .date()
@@ -55,7 +53,8 @@ pub(crate) fn parse(name: &RecordName) -> Result<(TimeMs, &[u8]), Fault> {
 
 /// Counts the open cases of all tenants whose deadline has passed. It needs no key.
 pub fn overdue_cases(view: &dyn StateView, now: TimeMs) -> Result<u64, Fault> {
-    let (mut after, mut count) = (None, 0);
+    let mut after = None;
+    let mut count = 0;
     for _ in 0..BATCHES_MAX {
         let page = record::scan_all(view, Collection::Deadline, after.as_ref(), PAGE)?;
         let Some((last, _)) = page.last() else { break };

@@ -24,14 +24,14 @@ impl RightsService {
         awaited: &mut Option<Awaited>,
         now: TimeMs,
     ) -> ApiResult<()> {
-        let (groups, records) = (&self.context.groups, self.context.records());
-        let (prefix, mut after) = (RecordName::new(Collection::Case, tenant, []), None);
+        let groups = &self.context.groups;
+        let records = self.context.records();
+        let prefix = RecordName::new(Collection::Case, tenant, []);
+        let mut after = None;
         loop {
             self.context.keys.barrier().await?;
-            let (page, days) = (
-                records.rows(&prefix, after.as_ref(), PAGE)?,
-                self.expiry_at(tenant, now)?.case_days,
-            );
+            let page = records.rows(&prefix, after.as_ref(), PAGE)?;
+            let days = self.expiry_at(tenant, now)?.case_days;
             let Some((last, _)) = page.last() else {
                 return Ok(());
             };
@@ -42,7 +42,8 @@ impl RightsService {
                 let Some(stored) = self.read_case(tenant, id)? else {
                     continue;
                 };
-                let (case, person) = (&stored.case, stored.subject);
+                let case = &stored.case;
+                let person = stored.subject;
                 if case.close_time.is_none()
                     || !has_passed(stored_time(case.close_time), days, now)
                     || groups.control().with_view(|view| control::is_pinned(view, &person))??

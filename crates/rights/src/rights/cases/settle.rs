@@ -56,10 +56,8 @@ impl RightsService {
         stored: &StoredCase,
         writes: Vec<RecordWrite>,
     ) -> ApiResult<()> {
-        let (case, kids) = (
-            &stored.case,
-            self.keys_that_await((tenant_id, tenant), stored).await?,
-        );
+        let case = &stored.case;
+        let kids = self.keys_that_await((tenant_id, tenant), stored).await?;
         if kids.is_empty() {
             return match writes.is_empty() {
                 true => Ok(()),
@@ -98,10 +96,8 @@ impl RightsService {
             return self.keys_of_case(tenant_id, stored, Reach::Named).await;
         }
         // The links of an erased visitor are erased too, but the person still waits.
-        let (mut statuses, mut kids) = (
-            TenantRecords::new(self.context.records(), tenant, Collection::Status),
-            Vec::new(),
-        );
+        let mut statuses = TenantRecords::new(self.context.records(), tenant, Collection::Status);
+        let mut kids = Vec::new();
         while let Some(page) = statuses
             .next_statuses()
             .await?
@@ -124,10 +120,8 @@ impl RightsService {
     ) -> ApiResult<bool> {
         let records = self.context.records();
         if known.is_none() {
-            let (mut statuses, mut found) = (
-                TenantRecords::new(records, tenant, Collection::Status),
-                Awaited::new(),
-            );
+            let mut statuses = TenantRecords::new(records, tenant, Collection::Status);
+            let mut found = Awaited::new();
             while let Some(page) = statuses.next_statuses().await? {
                 for (kid, status) in &page {
                     awaited(status).for_each(|(id, _)| found.entry(id.to_owned()).or_default().push(*kid));

@@ -74,7 +74,8 @@ impl RightsService {
     /// Returns a case with its steps.
     pub async fn get_case(&self, tenant: &TenantId, request: GetCaseRequest) -> ApiResult<GetCaseResponse> {
         let tenant = self.context.start_call(tenant).await?;
-        let (stored, mut steps) = (self.named_case(tenant, &request.case_id)?, Vec::new());
+        let stored = self.named_case(tenant, &request.case_id)?;
+        let mut steps = Vec::new();
         for StoredStep { step, actor } in steps_of(&stored)? {
             let actor = match Kid::try_from(&actor[..]) {
                 Ok(kid) => {

@@ -83,7 +83,8 @@ impl RightsService {
         else {
             return Ok(None);
         };
-        let (expected, subject) = (unchanged(Some(&facts)), stored_kid(&facts.value.subject)?);
+        let expected = unchanged(Some(&facts));
+        let subject = stored_kid(&facts.value.subject)?;
         let text = self
             .context
             .records()
@@ -144,8 +145,10 @@ impl RightsService {
 
     /// Returns the writes that store a changed case. Texts are dropped once the person is erased.
     pub(super) fn case_writes(&self, stored: &StoredCase) -> ApiResult<Vec<RecordWrite>> {
-        let (records, tenant) = (self.context.records(), stored.tenant);
-        let (text, mut writes) = (split(stored.case.clone()).1, vec![self.facts_write(stored)?]);
+        let records = self.context.records();
+        let tenant = stored.tenant;
+        let text = split(stored.case.clone()).1;
+        let mut writes = vec![self.facts_write(stored)?];
         if !text.subject.is_empty() {
             let name = RecordName::new(Collection::CaseText, stored.subject, stored.id);
             writes.push(records.put(name, &[tenant], Expected::Any, &text)?);
@@ -189,10 +192,8 @@ impl RightsService {
                 &text.reviewer,
             )
             .await?;
-        let (mut writes, keys) = (
-            self.case_writes(stored)?,
-            Vec::from_iter([stored.tenant].into_iter().chain(reviewer)),
-        );
+        let mut writes = self.case_writes(stored)?;
+        let keys = Vec::from_iter([stored.tenant].into_iter().chain(reviewer));
         writes.push(records.put(
             reviewer_name(stored.subject, stored.id),
             &keys,
@@ -293,7 +294,8 @@ impl RightsService {
         if id.is_empty() {
             return Ok(CaseOf { tenant, id: None });
         }
-        let (stored, keys) = (self.named_case(tenant, id)?, self.gate.keys(subject, reach)?);
+        let stored = self.named_case(tenant, id)?;
+        let keys = self.gate.keys(subject, reach)?;
         // Once the reference is reused, a fenced key may be another person's.
         let keys = if subject.current_key().is_some() {
             keys.in_use

@@ -59,7 +59,9 @@ impl RightsService {
     /// Runs one pass for all tenants.
     pub(super) async fn expire(&self, memory: &mut Memory, now: TimeMs) -> ApiResult<()> {
         unless_fault(Box::pin(self.notifier.delete_void()).await)?;
-        let (control, mut after, mut periods) = (self.context.groups.control(), None, BTreeMap::new());
+        let control = self.context.groups.control();
+        let mut after = None;
+        let mut periods = BTreeMap::new();
         loop {
             let page = control
                 .with_view(|view| record::scan_all(view, Collection::Settings, after.as_ref(), PAGE))??;
@@ -71,7 +73,8 @@ impl RightsService {
                     let awaited = memory.awaited.entry(tenant).or_default();
                     unless_fault(Box::pin(self.expire_cases(tenant, awaited, now)).await)?;
                 }
-                let (idle, visitor) = (expiry.idle_days, expiry.visitor_days);
+                let idle = expiry.idle_days;
+                let visitor = expiry.visitor_days;
                 if idle > 0 || visitor > 0 {
                     periods.insert(tenant, Periods { idle, visitor });
                 }
@@ -105,8 +108,9 @@ impl RightsService {
         else {
             return Ok(Expiry::default());
         };
-        let (mut expiry, mut version, mut since) =
-            (policy.expiry.unwrap_or_default(), policy.version, policy.put_time);
+        let mut expiry = policy.expiry.unwrap_or_default();
+        let mut version = policy.version;
+        let mut since = policy.put_time;
         while expiry != Expiry::default() && stored_time(since).after_days(1) > now {
             if version <= 1 {
                 return Ok(Expiry::default());

@@ -46,7 +46,8 @@ impl Pass<'_> {
     /// Examines the people who are marked as unused, and the conversations that were reopened.
     async fn examine_marked(&mut self) -> ApiResult<()> {
         self.rights.context.barrier_of_all().await?;
-        let (mut shard, mut after) = (Some(VirtualShard(0)), None);
+        let mut shard = Some(VirtualShard(0));
+        let mut after = None;
         while let Some(from) = after.as_ref().map(RecordName::shard).or(shard) {
             let query = || RecordsIn {
                 collection: Collection::Unused,
@@ -65,7 +66,8 @@ impl Pass<'_> {
     async fn examine_all(&mut self, tenant: Kid) -> ApiResult<()> {
         let control = self.rights.context.groups.control();
         let has_idle = self.periods.get(&tenant).is_some_and(|it| it.idle > 0);
-        let (mut parents, mut batch) = (vec![(tenant, None)], Vec::new());
+        let mut parents = vec![(tenant, None)];
+        let mut batch = Vec::new();
         while let Some((parent, after)) = parents.pop() {
             let children = control.with_view(|view| control::children(view, &parent, after.as_ref()))??;
             parents.extend(children.last().map(|(last, _)| (parent, Some(*last))));
@@ -115,7 +117,8 @@ impl Pass<'_> {
         let Some(key) = key.filter(|key| !matches!(key.state, KeyState::Erased { .. })) else {
             return Ok(None);
         };
-        let (is_conversation, mut tenant) = (key.kind == KeyKind::Conv.tag(), key.parent);
+        let is_conversation = key.kind == KeyKind::Conv.tag();
+        let mut tenant = key.parent;
         if let Some(principal) = tenant.filter(|it| is_conversation && !self.periods.contains_key(it)) {
             tenant = groups.key_state(&principal)?.and_then(|key| key.parent);
         }

@@ -51,7 +51,8 @@ mod tests {
 
     #[test]
     fn a_tenant_whose_keys_do_not_fit_is_no_longer_complete() {
-        let (tenant, key) = (Kid([1; 16]), |number: usize| Kid((number as u128).to_be_bytes()));
+        let tenant = Kid([1; 16]);
+        let key = |number: usize| Kid((number as u128).to_be_bytes());
         let mut schedule = Schedule::default();
         schedule.tenants.insert(tenant, Periods::default());
         (0..KEYS_MAX).for_each(|number| schedule.set(tenant, key(number), TimeMs(number as u64)));

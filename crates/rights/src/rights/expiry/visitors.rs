@@ -31,10 +31,8 @@ impl RightsService {
     /// Marks or erases a person. Returns whether a later pass finds them by itself: by their mark, or by the erasure
     /// of a conversation whose key is their child.
     pub(super) async fn expire_visitor(&self, tenant: Kid, kid: Kid, now: TimeMs) -> ApiResult<bool> {
-        let (records, name) = (
-            self.context.records(),
-            RecordName::new(Collection::Unused, kid, []),
-        );
+        let records = self.context.records();
+        let name = RecordName::new(Collection::Unused, kid, []);
         let (digest, is_found_again) = match self.activity(kid).await? {
             Activity::Conversation(key) => (
                 None,
@@ -124,7 +122,8 @@ impl RightsService {
     }
 
     async fn activity(&self, kid: Kid) -> ApiResult<Activity> {
-        let (groups, records) = (&self.context.groups, self.context.records());
+        let groups = &self.context.groups;
+        let records = self.context.records();
         let mut conversations = Conversations::of(groups, kid);
         while let Some((id, _)) = conversations.next().await? {
             // The erasure of a fenced conversation may be cancelled.
@@ -138,7 +137,8 @@ impl RightsService {
         let own = inventory::owned_by(Owner::Person)
             .filter(|(collection, it)| it.purpose != Purpose::Operation && *collection != Collection::Access);
         for (collection, _) in own {
-            let (prefix, mut after) = (RecordName::new(collection, kid, []), None);
+            let prefix = RecordName::new(collection, kid, []);
+            let mut after = None;
             loop {
                 let page = records.fetch_rows(&prefix, after.as_ref(), PAGE).await?;
                 // Every write gives a record a random version.

@@ -55,7 +55,8 @@ impl Export {
     }
 
     async fn send_conversation(&mut self, id: &ConversationId) -> ApiResult<()> {
-        let (mut rows, own) = (self.rights.chat.rows(id).await?, Arc::clone(&self.own));
+        let mut rows = self.rights.chat.rows(id).await?;
+        let own = Arc::clone(&self.own);
         let (row, people) = (
             rows.row.clone(),
             rows.participants.iter().map(|row| row.kid).collect::<Vec<_>>(),
@@ -135,7 +136,8 @@ impl Export {
         let Some((last, _)) = page.messages.last() else {
             return Ok(None);
         };
-        let (last, authors) = (*last, page.participants.clone());
+        let last = *last;
+        let authors = page.participants.clone();
         rights.context.keys.barrier().await?;
         let facts = |(_, message): &(Seq, MessageRow)| {
             let purpose = row
@@ -146,7 +148,8 @@ impl Export {
             Ok((message.participant, self.covers(purpose), is_blocked, is_owner))
         };
         let facts = page.messages.iter().map(facts).collect::<ApiResult<Vec<_>>>()?;
-        let (keys, sent) = (self.keys_of(id, &page)?, self.summary.messages);
+        let keys = self.keys_of(id, &page)?;
+        let sent = self.summary.messages;
         for (mut message, (number, is_covered, is_blocked, is_owner)) in rights
             .cipher
             .decrypt_page(id, &Permitted::for_subject_export(page.into()))?
@@ -201,7 +204,8 @@ impl Export {
             .participants
             .get(&message.participant)
             .filter(|it| it.kid != principal);
-        let (mut is_blocked, mut is_owner) = (false, !message.sections.is_empty());
+        let mut is_blocked = false;
+        let mut is_owner = !message.sections.is_empty();
         for set in message
             .sections
             .iter()
@@ -298,7 +302,8 @@ impl Export {
     /// Sends the uploads that no message refers to and that only the person's keys encrypt.
     async fn send_uploads(&mut self, id: &ConversationId) -> ApiResult<()> {
         let rights = Arc::clone(&self.rights);
-        let (groups, mut after) = (&rights.context.groups, (*id, AttachmentId::default()));
+        let groups = &rights.context.groups;
+        let mut after = (*id, AttachmentId::default());
         loop {
             let page = groups
                 .of(id)

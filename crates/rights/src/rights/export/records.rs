@@ -110,10 +110,8 @@ impl Export {
         item: impl Fn(Opened<T>) -> ApiResult<Option<Item>>,
     ) -> ApiResult<()> {
         for kid in self.own.iter() {
-            let (prefix, mut after) = (
-                Permitted::for_subject_export(RecordName::new(collection, *kid, [])),
-                None,
-            );
+            let prefix = Permitted::for_subject_export(RecordName::new(collection, *kid, []));
+            let mut after = None;
             while !self
                 .rights
                 .context

@@ -152,7 +152,8 @@ impl Export {
     }
 
     async fn produce(&mut self, caller: &Caller) -> ApiResult<()> {
-        let (rights, tenant) = (Arc::clone(&self.rights), self.subject.tenant);
+        let rights = Arc::clone(&self.rights);
+        let tenant = self.subject.tenant;
         let policy = self.rules.settings.policy.clone().unwrap_or_default();
         let access_gaps = self.flush_accesses().await?;
         let is_left_out = |value: &&Value| match value.duties().export {

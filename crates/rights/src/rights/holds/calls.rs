@@ -36,10 +36,8 @@ impl RightsService {
         let review = request
             .review_time
             .ok_or_else(|| ApiError::invalid("review_time", "must be set"))?;
-        let (review, placed) = (
-            wire::time("review_time", review)?,
-            stored_time(self.context.now()),
-        );
+        let review = wire::time("review_time", review)?;
+        let placed = stored_time(self.context.now());
         if review.day() < placed.day() || review > placed.after_days(limits::RETENTION_DAYS_MAX) {
             return Err(ApiError::invalid(
                 "review_time",
@@ -75,7 +73,8 @@ impl RightsService {
             let stored = groups
                 .control()
                 .with_view(|view| control::hold(view, &tenant, &id))??;
-            let (mut erasures, mut deferred) = (pins::settle(groups, tenant, target).await?, Vec::new());
+            let mut erasures = pins::settle(groups, tenant, target).await?;
+            let mut deferred = Vec::new();
             for id in &erasures {
                 deferred.extend(Box::pin(defer_waiting(self, tenant_id, *id)).await?);
             }
@@ -166,7 +165,8 @@ impl RightsService {
 
     /// Returns the holds that pin one of these keys, from this node's state.
     pub(crate) fn holds_on(&self, tenant: Kid, kids: &[Kid]) -> ApiResult<Vec<Hold>> {
-        let (control, mut found) = (self.context.groups.control(), Vec::new());
+        let control = self.context.groups.control();
+        let mut found = Vec::new();
         for (_, id, row) in control.with_view(|view| control::holds(view, Some(&tenant)))?? {
             let mut is_pinned = false;
             for kid in kids {
@@ -198,7 +198,8 @@ impl RightsService {
 
     /// Unpins a hold's keys in batches until it is gone. Returns whether it existed.
     pub(in crate::rights) async fn finish_release(&self, tenant: Kid, id: HoldId) -> ApiResult<bool> {
-        let (groups, mut existed) = (&self.context.groups, false);
+        let groups = &self.context.groups;
+        let mut existed = false;
         while groups
             .control()
             .with_view(|view| control::hold(view, &tenant, &id))??

@@ -60,7 +60,9 @@ fn expired_keys(view: &dyn StateView, tenant: &Kid) -> Result<Vec<(Kid, u64)>, F
 
 /// Removes the expired content that nothing keeps, under the day keys that are kept. Returns those keys.
 pub(crate) async fn remove_unkept(records: Records<'_>, before: &Done) -> ApiResult<Done> {
-    let (control, mut done, mut after) = (records.groups.control(), Done::new(), None);
+    let control = records.groups.control();
+    let mut done = Done::new();
+    let mut after = None;
     while let Some((tenant, _)) = control.with_view(|view| control::next_bucket_class(view, after))?? {
         after = Some((tenant, RetentionClass(limits::RETENTION_CLASSES_MAX - 1)));
         let mut clearance = Clearance::of(records, tenant);
@@ -95,7 +97,8 @@ async fn redact_day(
     (tenant, day): (Kid, Kid),
     earlier: Option<&Left>,
 ) -> ApiResult<Left> {
-    let (groups, mut left) = (records.groups, Left::default());
+    let groups = records.groups;
+    let mut left = Left::default();
     if let Some(earlier) = earlier {
         for &id in &earlier.conversations {
             if let Some(row) = groups.of(&id).ask(ConversationOf(id)).await? {
@@ -146,7 +149,8 @@ async fn delete_records(records: Records<'_>, clearance: &Clearance<'_>, day: Ki
     for group in records.groups.data() {
         let mut after = None;
         loop {
-            let (page, mut writes) = (group.ask(VersionsUnderKey { kid: day, after }).await?, Vec::new());
+            let page = group.ask(VersionsUnderKey { kid: day, after }).await?;
+            let mut writes = Vec::new();
             after = page.last().map(|(name, _)| name.clone());
             for (name, version) in page {
                 match clearance.keeps_record(&name)? {

@@ -19,7 +19,8 @@ pub(super) async fn defer_waiting(
     tenant: &TenantId,
     id: ErasureId,
 ) -> ApiResult<Option<ErasureId>> {
-    let (groups, records) = (&rights.context.groups, rights.context.records());
+    let groups = &rights.context.groups;
+    let records = rights.context.records();
     let is_supported = records.supports(Capability::WaitingErasures).await?;
     let Some(row) = rights
         .context
@@ -79,7 +80,8 @@ pub(super) async fn defer_waiting(
     }
     rights.context.propagate_fences().await?;
     rights.finish_reinstatement(kid, &people).await?;
-    let (id, people) = (request.id, covered(groups, &request)?.all());
+    let id = request.id;
+    let people = covered(groups, &request)?.all();
     rights
         .note_erasure(&Order::new(Cause::Request, request), &people)
         .await?;

@@ -26,7 +26,8 @@ impl RightsService {
             .with_view(control::storage_sites)??;
         let sites = sites.iter().filter_map(|site| Site::parse(site).ok());
         let countries: BTreeSet<&str> = sites.map(|site| site.country().code()).collect();
-        let (mut purposes, mut recipients) = (policy.purposes, policy.recipients);
+        let mut purposes = policy.purposes;
+        let mut recipients = policy.recipients;
         purposes.retain(is_selected);
         recipients.retain(|recipient| {
             purposes

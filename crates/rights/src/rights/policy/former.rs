@@ -19,7 +19,8 @@ pub(super) fn remember(settings: &mut Settings, old: &ProcessingPolicy, log_size
             let named = policy.purposes.iter().filter(|it| it.recipients.contains(name));
             named.map(|it| it.name.clone()).collect::<Vec<_>>()
         };
-        let (mut lost, kept) = (purposes_of(old), purposes_of(new));
+        let mut lost = purposes_of(old);
+        let kept = purposes_of(new);
         lost.retain(|purpose| !kept.contains(purpose));
         if lost.is_empty() && new.recipients.iter().any(|it| it.name == *name) {
             continue;

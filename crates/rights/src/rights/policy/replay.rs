@@ -72,10 +72,8 @@ impl RightsService {
             report,
             listed,
         };
-        let (mut journal, mut current) = (
-            TenantRecords::new(self.context.records(), tenant, Collection::Journal),
-            None,
-        );
+        let mut journal = TenantRecords::new(self.context.records(), tenant, Collection::Journal);
+        let mut current = None;
         while let Some(rows) = journal.next_rows().await? {
             for (name, _) in rows {
                 let id = ConversationId(name.owner.0);

@@ -21,7 +21,8 @@ impl RightsService {
         tenant: &TenantId,
         request: ConfirmRestoreRequest,
     ) -> ApiResult<ConfirmRestoreResponse> {
-        let (tenant_id, tenant) = (tenant, self.context.start_call(tenant).await?);
+        let tenant_id = tenant;
+        let tenant = self.context.start_call(tenant).await?;
         let mut response = ConfirmRestoreResponse::default();
         let Some(since) = self.gate.rules(tenant)?.unconfirmed_since else {
             return Ok(response);

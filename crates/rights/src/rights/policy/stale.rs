@@ -54,7 +54,8 @@ pub(in crate::rights) async fn remove(
 /// Removes a conversation's stale details, and returns their number. Until a restore is confirmed, this must precede
 /// whatever raises the conversation's version, because the version shows what is stale.
 pub(crate) async fn remove_details(chat: &ChatService, journal: Journal<'_>) -> ApiResult<u64> {
-    let (records, id) = (journal.records, ConversationId(journal.owner.0));
+    let records = journal.records;
+    let id = ConversationId(journal.owner.0);
     let Some(losses) = journal.losses(Entry::Details)? else {
         return Ok(0);
     };
@@ -71,7 +72,8 @@ pub(crate) async fn remove_details(chat: &ChatService, journal: Journal<'_>) -> 
         return Ok(0);
     };
     let is_stale = |value, name: &str| lost.get(&hash(value, name)) >= Some(&desk.version);
-    let (mut writes, mut removed) = (Vec::new(), 0);
+    let mut writes = Vec::new();
+    let mut removed = 0;
     for stored in stored_details(records, &Permitted::for_write(details_name(&id)), &[]).await? {
         let mut kept = stored.value.clone();
         kept.labels.retain(|label| !is_stale(Value::Label, label));
@@ -82,10 +84,8 @@ pub(crate) async fn remove_details(chat: &ChatService, journal: Journal<'_>) -> 
             writes.push(records.replace(&stored, &kept)?);
         }
     }
-    let (mut actions, untitled) = (
-        Vec::from_iter((removed > 0).then_some(DeskAction::Write(writes))),
-        is_stale(Value::Title, ""),
-    );
+    let mut actions = Vec::from_iter((removed > 0).then_some(DeskAction::Write(writes)));
+    let untitled = is_stale(Value::Title, "");
     let encrypted;
     if untitled && chat.first_title(&id).await?.is_some_and(|it| !it.is_empty()) {
         encrypted = chat.encrypt_title(&id, "").await?;
@@ -112,12 +112,14 @@ async fn remove_attributes(
     tenant: &TenantId,
     journal: Journal<'_>,
 ) -> ApiResult<u64> {
-    let (records, rules) = (journal.records, rights.gate.rules(journal.tenant)?);
+    let records = journal.records;
+    let rules = rights.gate.rules(journal.tenant)?;
     let Some(lost) = journal.losses(Entry::Attributes)?.map(|it| it.value.last) else {
         return Ok(0);
     };
     let prefix = Permitted::for_write(RecordName::new(Collection::Attribute, journal.owner, []));
-    let (mut after, mut removed) = (None, 0);
+    let mut after = None;
+    let mut removed = 0;
     loop {
         let (page, last) = records
             .fetch_page_permitted::<Attribute>(&prefix, after.as_ref(), limits::PAGE_MAX)
@@ -128,7 +130,8 @@ async fn remove_attributes(
                 continue;
             }
             // A recipient may have the newer value, which an update without it would delete.
-            let (keys, purpose) = (rights.context.known_tenant(tenant).await?, &stored.value.purpose);
+            let keys = rights.context.known_tenant(tenant).await?;
+            let purpose = &stored.value.purpose;
             let recipients = rules.purpose(purpose).into_iter().flat_map(|it| &it.recipients);
             let updates = recipients.map(|it| update_name(&keys, it, journal.owner, purpose));
             let writes = updates

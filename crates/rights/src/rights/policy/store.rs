@@ -170,7 +170,8 @@ impl RightsService {
         } else if settings == before {
             floors::undo(&mut settings);
         }
-        let (changed, mut writes) = (settings != before, Vec::new());
+        let changed = settings != before;
+        let mut writes = Vec::new();
         if let (true, Some(policy)) = (changed, &mut settings.policy) {
             if after.is_some_and(|after| after != policy.version) {
                 return Err(ApiError {
@@ -213,10 +214,8 @@ impl RightsService {
         if before.consent_floors == after.consent_floors {
             return Ok(0);
         }
-        let (mut statuses, mut count) = (
-            TenantRecords::new(self.context.records(), tenant, Collection::Status),
-            0,
-        );
+        let mut statuses = TenantRecords::new(self.context.records(), tenant, Collection::Status);
+        let mut count = 0;
         while let Some(page) = statuses.next_statuses().await? {
             let people = page.iter().filter(|(_, status)| status.person.is_empty());
             let decisions = people
@@ -235,7 +234,8 @@ impl RightsService {
         tenant: &TenantId,
         request: GetProcessingPolicyRequest,
     ) -> ApiResult<GetProcessingPolicyResponse> {
-        let (tenant_id, tenant) = (tenant, self.context.start_call(tenant).await?);
+        let tenant_id = tenant;
+        let tenant = self.context.start_call(tenant).await?;
         let rules = self.gate.rules(tenant)?;
         let policy = match request.version {
             0 => rules.settings.policy.clone(),

@@ -44,7 +44,8 @@ pub(super) fn check<'a>(members: impl Iterator<Item = &'a Node>) -> Vec<Finding>
             _ => (Severity::Ok, format!("days left: {days}"), ""),
         };
         let trusted: Vec<&str> = trusted.iter().map(|hash| short(hash)).collect();
-        let (issuer, trusted) = (short(issuer), trusted.join(" and "));
+        let issuer = short(issuer);
+        let trusted = trusted.join(" and ");
         let message = format!("{nodes}: certified by {issuer} ({left}), trusting {trusted}.");
         check.add(severity, message, fix);
     }

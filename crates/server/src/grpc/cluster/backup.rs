@@ -40,8 +40,10 @@ impl Cluster {
     pub(super) async fn backup(&self) -> ApiResult<ResponseStream<proto::CreateBackupResponse>> {
         let configured = backups::configured(self.context.backups.as_ref())?;
         self.check_quorum().await?;
-        let (written, faults) = (Arc::new(AtomicU64::new(0)), self.context.faults.clone());
-        let (service, counter) = (self.clone(), Arc::clone(&written));
+        let written = Arc::new(AtomicU64::new(0));
+        let faults = self.context.faults.clone();
+        let service = self.clone();
+        let counter = Arc::clone(&written);
         let work = async move {
             let (sets, warnings) = configured.create(&counter).await?;
             Ok(proto::CreateBackupResponse {
@@ -75,8 +77,10 @@ impl Cluster {
         let keep = keep.ok_or_else(|| ApiError::invalid("keep", "must be 1 to 1000"))?;
         let configured = backups::configured(self.context.backups.as_ref())?;
         self.check_quorum().await?;
-        let (removed, faults) = (Arc::new(AtomicU64::new(0)), self.context.faults.clone());
-        let (service, counter) = (self.clone(), Arc::clone(&removed));
+        let removed = Arc::new(AtomicU64::new(0));
+        let faults = self.context.faults.clone();
+        let service = self.clone();
+        let counter = Arc::clone(&removed);
         let work = async move {
             configured.prune(keep, &counter).await?;
             let remaining = service.backups().await?;
@@ -122,8 +126,10 @@ impl Cluster {
 
     pub(super) async fn drill_restore(&self) -> ApiResult<ResponseStream<proto::DrillRestoreResponse>> {
         let configured = backups::configured(self.context.backups.as_ref())?;
-        let (read, faults) = (Arc::new(AtomicU64::new(0)), self.context.faults.clone());
-        let (service, counter) = (self.clone(), Arc::clone(&read));
+        let read = Arc::new(AtomicU64::new(0));
+        let faults = self.context.faults.clone();
+        let service = self.clone();
+        let counter = Arc::clone(&read);
         let work = async move {
             let report = configured.drill(&counter).await?;
             Ok(proto::DrillRestoreResponse {

@@ -72,7 +72,8 @@ fn disks(status: &Status) -> Vec<Finding> {
     let mut check = Check::new("disks", "");
     let fix = "Enlarge the disk, or erase data. `eunoe tenant usage` shows whose data it is.";
     for node in members(status) {
-        let (id, size) = (node.id, node.load.map_or(0, |load| load.disk_bytes));
+        let id = node.id;
+        let size = node.load.map_or(0, |load| load.disk_bytes);
         match node.disk_headroom_bytes {
             Some(0) => check.fail(
                 format!("The disk of node {id} is full apart from its reserve, so new data is refused."),

@@ -44,13 +44,13 @@ fn settings(config: &Config) -> String {
         BackupTarget::Directory(_) => ("directory", it.interval),
         BackupTarget::S3(_) => ("s3", it.interval),
     });
-    let (members, witnesses, origins) = (members.len(), audit.witnesses.len(), web.origins.len());
-    let (has_oidc, has_otlp, days, level) = (
-        !issuers.is_empty(),
-        telemetry.otlp.is_some(),
-        tls.certificate_days_max,
-        log.level,
-    );
+    let members = members.len();
+    let witnesses = audit.witnesses.len();
+    let origins = web.origins.len();
+    let has_oidc = !issuers.is_empty();
+    let has_otlp = telemetry.otlp.is_some();
+    let days = tls.certificate_days_max;
+    let level = log.level;
     let grants = [("tls.ca", &tls.ca_grant)]
         .into_iter()
         .chain(

@@ -30,7 +30,8 @@ impl Cluster {
     }
 
     pub(super) async fn add(&self, request: proto::AddNodeRequest) -> ApiResult<proto::AddNodeResponse> {
-        let (recovery, certificate) = (request.recovery, request.certificate.clone());
+        let recovery = request.recovery;
+        let certificate = request.certificate.clone();
         let row = new_node(request, self.context.realm)?;
         self.check_placement(&row)?;
         self.check_not_revoked(&row.spki_sha256)?;

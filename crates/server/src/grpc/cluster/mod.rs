@@ -315,7 +315,8 @@ impl Cluster {
         &self,
         request: proto::TransferLeaderRequest,
     ) -> ApiResult<proto::TransferLeaderResponse> {
-        let (id, to) = (GroupId(request.group), NodeId(request.to_node_id));
+        let id = GroupId(request.group);
+        let to = NodeId(request.to_node_id);
         let local = self.groups().common().into_iter().find(|group| group.id() == id);
         let described = match &local {
             Some(group) => status::describe(&self.context.shared, group)?,

@@ -47,7 +47,8 @@ impl Cluster {
             choice,
             accepts_loss: request.accept_data_loss,
         };
-        let (shared, backups) = (&self.context.shared, self.context.backups.as_deref());
+        let shared = &self.context.shared;
+        let backups = self.context.backups.as_deref();
         Ok(
             match Box::pin(recovery::recover(shared, backups, &request)).await? {
                 Stage::HasQuorum => response(RecoveryStage::HasQuorum, None),

@@ -75,7 +75,8 @@ impl Cluster {
         &self,
         request: proto::MoveReplicaRequest,
     ) -> ApiResult<proto::MoveReplicaResponse> {
-        let (from, to) = (NodeId(request.from_node_id), NodeId(request.to_node_id));
+        let from = NodeId(request.from_node_id);
+        let to = NodeId(request.to_node_id);
         operator::move_replica(&self.context.shared, GroupId(request.group), from, to).await?;
         Ok(proto::MoveReplicaResponse {})
     }
@@ -122,7 +123,8 @@ pub(super) fn check(status: &GetStatusResponse) -> Vec<Finding> {
     let domains = |nodes: &[&Node]| {
         BTreeSet::from_iter(nodes.iter().map(|node| operator::domain(&node.site, settings))).len()
     };
-    let (wanted, is_quiet) = (replication.replicas as usize, replication.moving_groups == 0);
+    let wanted = replication.replicas as usize;
+    let is_quiet = replication.moving_groups == 0;
     let is_unloaded = |group: &&proto::Group| group.phase() == proto::GroupPhase::Unloaded;
     let (unloaded, loaded): (Vec<_>, Vec<_>) = status
         .groups
@@ -139,7 +141,8 @@ pub(super) fn check(status: &GetStatusResponse) -> Vec<Finding> {
         // The table lists a new voter as joining until its move ends.
         let has_copy = |id| group.replicas.contains(&id) || group.voters.contains(&id);
         let serves = |node: &&Node| has_copy(node.id) && node.reachable && node.suspension.is_none();
-        let (id, serving) = (group.id, Vec::from_iter(status.nodes.iter().filter(serves)));
+        let id = group.id;
+        let serving = Vec::from_iter(status.nodes.iter().filter(serves));
         if serving.len() < wanted {
             let fix = format!(
                 "Start its nodes. After {} s, or after `eunoe cluster remove --lost`, the replicas are rebuilt if another node can take them.",

@@ -45,10 +45,8 @@ impl Cluster {
         }
         self.prepare_revocation().await?;
         let (after, known, owner) = self.control().with_view(|view| {
-            let (after, known) = (
-                control::revocation_counts(view)?.keys,
-                control::revoked_key(view, &key)?,
-            );
+            let after = control::revocation_counts(view)?.keys;
+            let known = control::revoked_key(view, &key)?;
             let owner = node_keys(view)?.into_iter().find(|(known, _)| *known == key);
             Ok::<_, Fault>((after, known, owner.map(|(_, node)| node)))
         })??;
@@ -112,7 +110,8 @@ impl Cluster {
     pub(super) async fn revocations(&self) -> ApiResult<proto::ListRevocationsResponse> {
         let outdated = self.is_outdated().await;
         let (mut revocations, awaits_export) = self.control().with_view(|view| {
-            let (owners, mut all) = (node_keys(view)?, Vec::new());
+            let owners = node_keys(view)?;
+            let mut all = Vec::new();
             for (key, revoked) in control::revoked_keys(view)? {
                 let owner = owners.iter().find(|(known, _)| *known == key);
                 all.push(key_revocation(&key, revoked, owner.map(|(_, node)| *node)));

@@ -81,7 +81,8 @@ fn an_issuer_signs_only_for_its_own_roles_and_tenants_also_after_a_reload() {
 #[test]
 fn a_token_must_name_one_known_issuer() {
     let fixtures = SOURCES.map(|_| TestIssuer::new());
-    let (issuers, mut claims) = (load(&fixtures), claims("", Role::Subject, "acme"));
+    let issuers = load(&fixtures);
+    let mut claims = claims("", Role::Subject, "acme");
     for (name, expected) in [
         (json!("shop/"), TokenError::Issuer),
         (json!(["shop", "staff"]), TokenError::Malformed),

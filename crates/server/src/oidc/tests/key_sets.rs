@@ -85,7 +85,9 @@ fn ambiguous_or_unusable_key_sets_are_rejected() {
     let parse =
         |keys: &[Value]| keys::parse(json!({"keys": keys}).to_string().as_bytes()).map(|set| set.by_id.len());
     let good = ed_jwk("a", &key);
-    let (mut encrypts, mut nameless, mut other) = (good.clone(), good.clone(), good.clone());
+    let mut encrypts = good.clone();
+    let mut nameless = good.clone();
+    let mut other = good.clone();
     encrypts["use"] = json!("enc");
     nameless.as_object_mut().unwrap().remove("kid");
     other["alg"] = json!("HS256");
@@ -127,10 +129,8 @@ fn ambiguous_or_unusable_key_sets_are_rejected() {
 #[test]
 fn keys_that_are_unusable_at_start_up_are_loaded_later() {
     let fixture = TestIssuer::new();
-    let (config, token) = (
-        fixture.issuer().inner.config.clone(),
-        fixture.token(&valid_claims()),
-    );
+    let config = fixture.issuer().inner.config.clone();
+    let token = fixture.token(&valid_claims());
     let keys = std::fs::read(fixture.path()).unwrap();
     for content in [None, Some(""), Some("{\"keys\": [")] {
         match content {
@@ -151,13 +151,13 @@ fn keys_that_are_unusable_at_start_up_are_loaded_later() {
 
 #[test]
 fn keys_are_read_as_issuers_publish_them() {
-    let (fixture, claims) = (TestIssuer::new(), valid_claims());
-    let (rsa, curve) = (
-        pair(&rcgen::PKCS_RSA_SHA256),
-        pair(&rcgen::PKCS_ECDSA_P384_SHA384),
-    );
+    let fixture = TestIssuer::new();
+    let claims = valid_claims();
+    let rsa = pair(&rcgen::PKCS_RSA_SHA256);
+    let curve = pair(&rcgen::PKCS_ECDSA_P384_SHA384);
     // In DER, the modulus has a leading zero as in Java, and is followed by the exponent 65537.
-    let (modulus, point) = (&rsa.der_bytes()[8..265], curve.der_bytes());
+    let modulus = &rsa.der_bytes()[8..265];
+    let point = curve.der_bytes();
     assert_eq!(modulus[0], 0);
     let signed_integer = |bytes: &[u8]| STANDARD.encode([&[0], bytes].concat());
     fixture.publish(&[
@@ -205,7 +205,8 @@ fn serve(path: PathBuf) -> String {
 
 #[test]
 fn fetched_keys_follow_a_rotation_and_outlast_an_outage_for_an_hour() {
-    let (fixture, start) = (TestIssuer::new(), Instant::now());
+    let fixture = TestIssuer::new();
+    let start = Instant::now();
     let config = Oidc {
         jwks_url: Some(serve(fixture.path())),
         ..fixture.issuer().inner.config.clone()

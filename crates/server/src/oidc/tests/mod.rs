@@ -119,7 +119,9 @@ impl TestIssuer {
 
 #[test]
 fn only_a_number_in_iat_that_is_not_in_the_future_is_a_time_of_issue() {
-    let (fixture, mut claims, soon) = (TestIssuer::new(), valid_claims(), now() + 29);
+    let fixture = TestIssuer::new();
+    let mut claims = valid_claims();
+    let soon = now() + 29;
     for (iat, issued) in [
         (json!(1_700_000_000), Some(1_700_000_000_000)),
         (json!(1.5), Some(1_500)),
@@ -225,7 +227,8 @@ fn an_operator_is_for_all_tenants_and_needs_no_person() {
 #[test]
 fn only_the_issuers_keys_sign_and_only_with_their_algorithm() {
     let fixture = TestIssuer::new();
-    let (issuer, claims) = (fixture.issuer(), valid_claims());
+    let issuer = fixture.issuer();
+    let claims = valid_claims();
     let foreign = EncodingKey::from_ed_der(&pair(&PKCS_ED25519).serialize_der());
     let ec = EncodingKey::from_ec_der(&fixture.ec.serialize_der());
     // A verifier that accepted the public key as a MAC secret would let anyone sign tokens.
@@ -240,10 +243,12 @@ fn only_the_issuers_keys_sign_and_only_with_their_algorithm() {
         assert_eq!(issuer.verify(&token).err(), Some(expected), "{algorithm:?} {id}");
     }
     // The claims of one token with the signature of another.
-    let (good, mut other) = (fixture.token(&claims), claims.clone());
+    let good = fixture.token(&claims);
+    let mut other = claims.clone();
     other["role"] = json!("platform");
     let other = fixture.token(&other);
-    let (good, other): (Vec<_>, Vec<_>) = (good.split('.').collect(), other.split('.').collect());
+    let good: Vec<_> = good.split('.').collect();
+    let other: Vec<_> = other.split('.').collect();
     let mixed = [good[0], other[1], good[2]].join(".");
     assert_eq!(issuer.verify(&mixed).err(), Some(TokenError::Signature));
 }
@@ -251,7 +256,8 @@ fn only_the_issuers_keys_sign_and_only_with_their_algorithm() {
 #[test]
 fn input_that_is_not_a_token_is_malformed() {
     let fixture = TestIssuer::new();
-    let (issuer, claims) = (fixture.issuer(), valid_claims());
+    let issuer = fixture.issuer();
+    let claims = valid_claims();
     let good = fixture.token(&claims);
     let part = |text: &str| URL_SAFE_NO_PAD.encode(text);
     let body = good.split('.').nth(1).unwrap();
@@ -286,7 +292,8 @@ fn input_that_is_not_a_token_is_malformed() {
 
 #[test]
 fn a_subject_of_any_form_is_read_or_refused_for_every_role() {
-    let (fixture, mut claims) = (TestIssuer::new(), valid_claims());
+    let fixture = TestIssuer::new();
+    let mut claims = valid_claims();
     for role in ["platform", "operator", "agent"] {
         for (subject, expected) in [
             (json!(42), Some("42")),

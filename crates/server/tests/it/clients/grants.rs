@@ -44,10 +44,8 @@ async fn start(dir: &TempDir) -> Server {
 
 /// Returns the alert with which a listener refuses a certificate, or an empty text if it admits it.
 async fn alert(server: &Server, address: SocketAddr, issued: &Credentials) -> String {
-    let (tcp, name) = (
-        TcpStream::connect(address).await.unwrap(),
-        ServerName::try_from("localhost").unwrap(),
-    );
+    let tcp = TcpStream::connect(address).await.unwrap();
+    let name = ServerName::try_from("localhost").unwrap();
     let mut stream = server
         .authority
         .tls(issued, &[&TLS13])

@@ -83,7 +83,8 @@ impl Server {
             ),
         )
         .add_routes(routes);
-        let (listener, stop) = (node.listener.take().unwrap(), CancellationToken::new());
+        let listener = node.listener.take().unwrap();
+        let stop = CancellationToken::new();
         let stopped = stop.clone().cancelled_owned();
         let served = tokio::spawn(async move {
             let grace = Duration::from_millis(50);
@@ -257,7 +258,8 @@ async fn shutdown_aborts_endless_requests() {
 #[tokio::test]
 async fn a_new_authority_applies_immediately_and_closes_old_connections() {
     let mut server = Server::start(HandshakeLimits::default()).await;
-    let (old, new) = (&server.authority, Authority::new());
+    let old = &server.authority;
+    let new = Authority::new();
     let agent = old.client("tenant/acme/role/agent");
     let open = old.channel(server.address, &agent, &[&TLS13]);
     let get = |path: &str| open.clone().oneshot(grpc_request(path));
@@ -365,7 +367,8 @@ async fn a_new_key_is_presented_once_it_is_announced() {
 #[tokio::test]
 async fn a_node_does_not_start_with_another_nodes_certificate() {
     let authority = Authority::new();
-    let (node, other) = (Node::new(&authority, 1).await, Node::new(&authority, 1).await);
+    let node = Node::new(&authority, 1).await;
+    let other = Node::new(&authority, 1).await;
     let dir = tempfile::tempdir().unwrap();
     node.write(dir.path(), &Node::ca(&authority));
     assert!(TlsMaterial::load(&node.config(dir.path(), 1)).is_ok());
@@ -408,7 +411,8 @@ async fn the_issuer_is_found_among_the_trusted_authorities() {
     // 2100-01-01T00:00:00Z, and a year later.
     let start = TimeMs(4_102_444_800_000);
     for (issuer, seconds_left) in authorities.iter().zip([0, 365 * 86_400]) {
-        let (node, dir) = (Node::new(issuer, 1).await, tempfile::tempdir().unwrap());
+        let node = Node::new(issuer, 1).await;
+        let dir = tempfile::tempdir().unwrap();
         node.write(dir.path(), &bundle);
         let material = TlsMaterial::load(&node.config(dir.path(), 1)).unwrap();
         let trust = material.trust().unwrap();
@@ -420,7 +424,8 @@ async fn the_issuer_is_found_among_the_trusted_authorities() {
 #[tokio::test]
 async fn joined_authorities_are_all_trusted_and_an_unusable_key_names_its_cause() {
     let server = Server::start(HandshakeLimits::default()).await;
-    let (dir, new) = (server.dir.path(), Authority::new());
+    let dir = server.dir.path();
+    let new = Authority::new();
     let joined = Node::ca(&server.authority).trim_end().to_owned() + &Node::ca(&new);
     server.node.write(dir, &joined);
     server.material.reload(|_| false).unwrap();

@@ -41,7 +41,8 @@ async fn a_proposal_gets_its_outcome() {
 #[tokio::test]
 async fn an_unanswered_proposal_is_unknown_if_it_may_have_been_sent() {
     let pair = Pair::new().await;
-    let (to, command) = (pair.server.id, Bytes::from_static(b"w"));
+    let to = pair.server.id;
+    let command = Bytes::from_static(b"w");
     let late = pair
         .client
         .propose(to, GroupId(1), command.clone(), Duration::from_millis(100));
@@ -161,7 +162,8 @@ async fn a_certificate_alone_cannot_obtain_root_material() {
 #[tokio::test]
 async fn roots_leases_and_positions_cross_the_link() {
     let pair = Pair::new().await;
-    let (to, client) = (pair.server.id, &pair.client);
+    let to = pair.server.id;
+    let client = &pair.client;
     let material = |root: Option<Vec<u8>>, share: Option<Vec<u8>>| RootMaterial {
         slot: SLOT,
         root: root.map(SecretBytes::new),
@@ -200,7 +202,8 @@ async fn roots_leases_and_positions_cross_the_link() {
 #[tokio::test]
 async fn retire_succeeds_only_once_the_node_confirms_it() {
     let pair = Pair::new().await;
-    let (client, to) = (&pair.client, pair.server.id);
+    let client = &pair.client;
+    let to = pair.server.id;
     assert!(client.retire(to).await.is_err());
     assert_eq!(client.retire(to).await, Ok(()));
 }
@@ -246,7 +249,8 @@ async fn round_trip_time_is_measured_for_a_responsive_node() {
 #[tokio::test]
 async fn r4_proof_of_possession_detects_distant_data_behind_a_near_relay() {
     let pair = Pair::new().await;
-    let (id, row_delay) = (pair.server.id, Duration::from_millis(200));
+    let id = pair.server.id;
+    let row_delay = Duration::from_millis(200);
     let rows = || vec![row(b"one"), row(b"two")];
     assert!(pair.client.prove_possession(id, rows()).await.is_ok());
     *pair.handler.row_delay.lock().unwrap() = row_delay;
@@ -308,7 +312,8 @@ async fn raft_calls_are_answered_or_refused() {
 async fn a_peer_that_does_not_know_the_voter_question_gives_an_empty_answer() {
     let pair = Pair::new().await;
     let ask = |group| {
-        let (to, kind) = (pair.target(Channel::Control), CallKind::IsVoter);
+        let to = pair.target(Channel::Control);
+        let kind = CallKind::IsVoter;
         pair.transport
             .call(to, GroupId(group), kind, Bytes::new(), CALL_TIMEOUT)
     };
@@ -322,7 +327,8 @@ async fn a_peer_that_does_not_know_the_voter_question_gives_an_empty_answer() {
 async fn a_recovery_holder_only_follows_the_control_group() {
     let pair = Pair::new().await;
     pair.server_directory.set_recovery_holders(vec![pair.caller.id]);
-    let (control, refused) = (GroupId::CONTROL, Err(TransportError::Refused));
+    let control = GroupId::CONTROL;
+    let refused = Err(TransportError::Refused);
     let call = |group, kind| {
         let to = pair.target(Channel::Control);
         pair.transport.call(to, group, kind, Bytes::new(), CALL_TIMEOUT)
@@ -339,12 +345,14 @@ async fn a_recovery_holder_only_follows_the_control_group() {
         assert!(call(control, kind).await.is_ok());
         assert_eq!(call(GroupId(1), kind).await, refused);
     }
-    let (to, requests) = (pair.target(Channel::Append), stream::pending().boxed());
+    let to = pair.target(Channel::Append);
+    let requests = stream::pending().boxed();
     let opened = pair
         .transport
         .open_append_stream(to, control, requests, CALL_TIMEOUT);
     assert_eq!(opened.await.err(), Some(TransportError::Refused));
-    let (to, chunks) = (pair.target(Channel::Bulk), stream::empty().boxed());
+    let to = pair.target(Channel::Bulk);
+    let chunks = stream::empty().boxed();
     let sent = pair
         .transport
         .send_snapshot(to, control, Bytes::new(), chunks, CALL_TIMEOUT);
@@ -393,7 +401,8 @@ async fn a_snapshot_arrives_whole_or_as_a_failure() {
     let pair = Pair::new().await;
     let send = |chunks: Vec<io::Result<Bytes>>| {
         let chunks = stream::iter(chunks).boxed();
-        let (target, header) = (pair.target(Channel::Bulk), Bytes::from_static(b"h"));
+        let target = pair.target(Channel::Bulk);
+        let header = Bytes::from_static(b"h");
         pair.transport
             .send_snapshot(target, GroupId(1), header, chunks, CALL_TIMEOUT)
     };
@@ -415,7 +424,8 @@ async fn a_snapshot_arrives_whole_or_as_a_failure() {
 async fn an_abandoned_snapshot_is_not_received_as_complete() {
     let pair = Pair::new().await;
     let chunks = stream::iter([Ok(Bytes::from_static(b"1"))]).chain(stream::pending());
-    let (target, header) = (pair.target(Channel::Bulk), Bytes::from_static(b"h"));
+    let target = pair.target(Channel::Bulk);
+    let header = Bytes::from_static(b"h");
     let late = Duration::from_millis(200);
     let sent = pair
         .transport

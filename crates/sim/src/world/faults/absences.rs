@@ -100,11 +100,14 @@ impl World {
             running.all(|node| node.core().is_some_and(|core| core.groups().is_ok()))
         });
         let groups = self.nodes[through].core().and_then(|core| core.groups().ok());
-        let (groups, node) = (groups.ok_or("a node did not start")?, self.nodes[target].id);
+        let groups = groups.ok_or("a node did not start")?;
+        let node = self.nodes[target].id;
         let proposing = {
             let _runtime = self.nodes[through].enter();
             tokio::spawn(async move {
-                let (evidence, time, reason) = ([1; 32], env::now(), SuspensionReason::Moved);
+                let evidence = [1; 32];
+                let time = env::now();
+                let reason = SuspensionReason::Moved;
                 let command = match is_suspended {
                     true => Command::Suspend(Suspend {
                         node,
@@ -157,7 +160,8 @@ impl World {
 
     /// Creates a client that calls only this node.
     fn client_of(&mut self, node: usize) -> Workload {
-        let (caller, nodes) = (self.caller(CLIENTS + 5), vec![self.callable_nodes()[node]]);
+        let caller = self.caller(CLIENTS + 5);
+        let nodes = vec![self.callable_nodes()[node]];
         Workload::new(caller, self.random.random(), nodes, Arc::default())
     }
 
@@ -204,7 +208,8 @@ impl World {
 
 /// Erases the newest conversation urgently, and returns once the erasure is destroyed.
 async fn destroy_a_chat(mut workload: Workload) {
-    let (node, caller) = (workload.node(), workload.caller.clone());
+    let node = workload.node();
+    let caller = workload.caller.clone();
     let chat = known_chats(&workload).pop().expect("there are conversations");
     let erase = Erase {
         target: Target::Chat(chat.create.chat),

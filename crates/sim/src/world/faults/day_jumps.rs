@@ -73,7 +73,8 @@ impl DayJumps {
 impl World {
     /// Starts a client that sets retention rules and writes data that they will expire.
     pub(crate) fn start_retention_client(&mut self, stop: &Arc<AtomicBool>) {
-        let (caller, nodes) = (self.caller(CLIENTS + 4), self.callable_nodes());
+        let caller = self.caller(CLIENTS + 4);
+        let nodes = self.callable_nodes();
         let Some(days) = &mut self.days else { return };
         let workload = Workload::new(caller, days.random.random(), nodes, Arc::clone(stop));
         self.clients
@@ -218,7 +219,8 @@ impl World {
         while self.now < end {
             self.confirm_days();
             let chats: Vec<KnownChat> = self.ledger.state().expiring.values().cloned().collect();
-            let (caller, node) = (self.caller(CLIENTS + 4), self.callable_nodes()[0]);
+            let caller = self.caller(CLIENTS + 4);
+            let node = self.callable_nodes()[0];
             let is_expired = Arc::new(AtomicBool::new(false));
             let result = Arc::clone(&is_expired);
             let reading = self.clients.spawn(async move {

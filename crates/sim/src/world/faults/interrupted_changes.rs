@@ -133,7 +133,8 @@ fn start_removal(world: &mut World, request: RemovalRequest, leaves_a_group: boo
             while membership::propose(&groups, &start).await.is_none() {
                 tokio::time::sleep(Duration::from_millis(500)).await;
             }
-            let (group, leave) = (&groups.replicas()[0], GroupChange::Remove(Removal::of(LEAVING)));
+            let group = &groups.replicas()[0];
+            let leave = GroupChange::Remove(Removal::of(LEAVING));
             while leaves_a_group
                 && change(group, &shared.peers, &leave, Duration::from_secs(5))
                     .await

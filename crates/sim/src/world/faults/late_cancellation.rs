@@ -62,10 +62,8 @@ impl World {
         };
         self.coverage.count(Event::LateCancellation);
         let after = Duration::from_micros(self.random.random_range(RACE_WINDOW));
-        let (caller, node) = (
-            self.caller(CLIENTS + 2),
-            Node(u32::try_from(node.0).unwrap_or(u32::MAX)),
-        );
+        let caller = self.caller(CLIENTS + 2);
+        let node = Node(u32::try_from(node.0).unwrap_or(u32::MAX));
         self.clients.spawn(async move {
             tokio::time::sleep(after).await;
             // Try only once: a cancellation that is too late is not retried.

@@ -174,7 +174,8 @@ impl World {
 
     fn cut_one_way(&mut self, node: usize, duration: Micros) {
         self.coverage.count(Event::OneWayCut);
-        let (own, inbound) = (self.nodes[node].host(), self.random.random_range(0..2) == 0);
+        let own = self.nodes[node].host();
+        let inbound = self.random.random_range(0..2) == 0;
         for other in self.hosts().into_iter().filter(|other| *other != own) {
             let (from, to) = if inbound { (other, own) } else { (own, other) };
             self.cut(from, to, Link::Cut, duration);

@@ -133,7 +133,8 @@ impl World {
         let leader = self.leader_of(GroupId::CONTROL).ok_or("no node leads")?;
         let old = self.other_than(&[leader]);
         let away = self.other_than(&[leader, old]);
-        let (first, second) = (self.copy_disk(old, "first")?, self.copy_disk(old, "second")?);
+        let first = self.copy_disk(old, "first")?;
+        let second = self.copy_disk(old, "second")?;
         require(!first.vault.slots().is_empty(), "the copy has no share")?;
         self.crash(away, Crash::Power);
         self.serve_without(away)?;
@@ -177,7 +178,8 @@ impl World {
         for at in [0, 1] {
             let handler = self.nodes[at].core().ok_or("a node is down")?.handler();
             self.operate(at, "refuse a learner's announcement", |_| {
-                let (handler, claim) = (handler.clone(), claim.clone());
+                let handler = handler.clone();
+                let claim = claim.clone();
                 async move { handler.report_rollback(NodeId(4), claim).await == Some(false) }
             })?;
         }

@@ -82,7 +82,8 @@ impl World {
     }
 
     pub(in crate::world) fn erase_a_conversation(&mut self) {
-        let (caller, node) = (self.caller(0), self.callable_nodes()[0]);
+        let caller = self.caller(0);
+        let node = self.callable_nodes()[0];
         let chat = self.ledger.state().chats.values().next().cloned();
         let chat = chat.expect("there are conversations");
         let erase = Erase {

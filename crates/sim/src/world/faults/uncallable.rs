@@ -37,7 +37,8 @@ impl World {
     /// The violation, if the other nodes do not serve or the node leads.
     pub(crate) fn outlast_uncallable_node(&mut self) -> Result<(), String> {
         let at = self.random.random_range(0..self.nodes.len());
-        let (id, host) = (self.nodes[at].id, self.nodes[at].host());
+        let id = self.nodes[at].id;
+        let host = self.nodes[at].host();
         let blocked = [Blocked::Refused, Blocked::Dropped][self.random.random_range(0..2_usize)];
         let restarts = self.random.random_range(0..2) == 0;
         let violation = |what: &str| format!("while node {id} could not be called ({blocked:?}), {what}");
@@ -55,7 +56,8 @@ impl World {
         let mut healthy = self.callable_nodes();
         healthy.retain(|node| u64::from(node.0) != id.0);
         for node in healthy {
-            let (caller, seed) = (self.caller(CLIENTS + 5), self.random.random());
+            let caller = self.caller(CLIENTS + 5);
+            let seed = self.random.random();
             let workload = Workload::new(caller, seed, vec![node], Arc::default());
             let serving = self.clients.spawn(use_every_chat(workload));
             if !self.run_until_finished(STEP_MAX, &serving) {
@@ -112,7 +114,8 @@ impl World {
     /// Asks all leaders to transfer leadership to one node. The checks do not depend on every transfer
     /// succeeding.
     fn give_all_groups_to(&mut self, at: usize) {
-        let (to, all) = (self.nodes[at].id, self.groups_of(at).len());
+        let to = self.nodes[at].id;
+        let all = self.groups_of(at).len();
         for node in 0..self.nodes.len() {
             let _runtime = self.nodes[node].enter();
             for group in self.groups_of(node) {

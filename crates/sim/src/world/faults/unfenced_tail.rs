@@ -36,14 +36,14 @@ impl World {
         self.bootstrap();
         self.await_step("the realm is bootstrapped", BOOTSTRAP_MAX, World::all_serve)?;
         self.split_leaders(FENCING, TAILING)?;
-        let (nodes, caller) = (self.callable_nodes(), self.caller(0));
-        let (fencing, tailing) = (nodes[FENCING], nodes[TAILING]);
+        let nodes = self.callable_nodes();
+        let caller = self.caller(0);
+        let fencing = nodes[FENCING];
+        let tailing = nodes[TAILING];
         let mut workload = Workload::new(caller, self.random.random(), vec![tailing], Arc::default());
-        let (net, one, other) = (
-            self.net.clone(),
-            self.nodes[FENCING].host(),
-            self.nodes[TAILING].host(),
-        );
+        let net = self.net.clone();
+        let one = self.nodes[FENCING].host();
+        let other = self.nodes[TAILING].host();
         let script = self.clients.spawn(async move {
             while known_chats(&workload).is_empty() {
                 workload.create(Tenant(0), Profile::Peer).await;
@@ -84,7 +84,8 @@ impl World {
 
     /// Hands the data groups from the node that leads all groups to another.
     pub(in crate::world) fn split_leaders(&mut self, control: usize, data: usize) -> Result<(), String> {
-        let (to, node) = (self.nodes[data].id, &self.nodes[control]);
+        let to = self.nodes[data].id;
+        let node = &self.nodes[control];
         let groups = node.core().ok_or("the node is not running")?.raft().groups();
         let runtime = node.enter();
         for group in groups.into_iter().filter(|group| group.id() != GroupId::CONTROL) {

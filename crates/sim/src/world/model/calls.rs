@@ -178,13 +178,13 @@ impl Calls {
 
     /// Performs an operation on what `id` names, and returns the id of what it concerns.
     pub(super) async fn perform(&self, (by, op): Step, id: String) -> ApiResult<String> {
-        let (service, tenant) = (&self.services.rights, &self.tenant);
+        let service = &self.services.rights;
+        let tenant = &self.tenant;
         let who = op.people().first().copied().unwrap_or_default();
-        let (subject, anyone) = (reference(who), &caller(by, who));
-        let (staff, front_end) = (
-            if by == By::Dpo { DPO } else { PLATFORM },
-            if by == By::Dpo { PLATFORM } else { anyone },
-        );
+        let subject = reference(who);
+        let anyone = &caller(by, who);
+        let staff = if by == By::Dpo { DPO } else { PLATFORM };
+        let front_end = if by == By::Dpo { PLATFORM } else { anyone };
         match op {
             Op::Write(chat) => Box::pin(self.write(chat, &id)).await?,
             Op::Consent(_) => Box::pin(self.consent(subject, front_end)).await?,
@@ -218,7 +218,8 @@ impl Calls {
                 Box::pin(service.lift_restriction(tenant, request, staff)).await?;
             }
             Op::Link { person, .. } => {
-                let (visitor, person) = (subject, reference(person));
+                let visitor = subject;
+                let person = reference(person);
                 let request = request!(rights::LinkSubjectRequest { visitor, person });
                 Box::pin(service.link_subject(tenant, request, PLATFORM)).await?;
             }
@@ -460,13 +461,11 @@ impl Calls {
             ..own()
         };
         Box::pin(self.services.chat.append(&self.tenant, annotation)).await?;
-        let (target, change) = (
-            ConversationName::Id(id),
-            request!(desk::UpdateConversationRequest {
-                add_labels: vec![text.to_owned()],
-                title: chat.renames.then(|| text.to_owned())
-            }),
-        );
+        let target = ConversationName::Id(id);
+        let change = request!(desk::UpdateConversationRequest {
+            add_labels: vec![text.to_owned()],
+            title: chat.renames.then(|| text.to_owned())
+        });
         Box::pin(self.services.desk.update_conversation(
             (&self.tenant, &target, &name(chat.purpose)),
             PLATFORM,

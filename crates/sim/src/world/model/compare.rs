@@ -25,7 +25,8 @@ pub(super) struct Recipient {
 impl Sequence {
     /// Reads every message for every purpose that its conversation lists, as the platform or as its person.
     pub(super) async fn compare_reads(&mut self, by: By) -> Result<(), Violation> {
-        let (by, mut reads) = (if by == By::Dpo { By::Platform } else { by }, Vec::new());
+        let by = if by == By::Dpo { By::Platform } else { by };
+        let mut reads = Vec::new();
         for (at, message) in self.model.messages.iter().enumerate() {
             let listed = Purpose::ALL
                 .into_iter()
@@ -46,7 +47,8 @@ impl Sequence {
                 .collect::<ApiResult<Vec<_>>>()
         });
         for ((at, _, purpose, _), served) in reads.into_iter().zip(served.await?) {
-            let (message, actual) = (&self.model.messages[at], served.unwrap_or_default());
+            let message = &self.model.messages[at];
+            let actual = served.unwrap_or_default();
             let mut expected = self.model.serves(message, purpose, actual);
             expected.label &= by != By::Person;
             ensure!(
@@ -69,7 +71,8 @@ impl Sequence {
                 }
             }
         });
-        let (texts, model) = (export.await?.unwrap_or_default(), &self.model);
+        let texts = export.await?.unwrap_or_default();
+        let model = &self.model;
         let own = model.owned(&model.named(who));
         for message in &model.messages {
             let people = Vec::from_iter(message.about.into_iter().chain([message.person]));
@@ -122,7 +125,8 @@ impl Sequence {
 
     /// The open cases of the people whom a new erasure covers list it.
     pub(super) async fn compare_steps(&mut self, who: Who, erasure: &str) -> Result<(), Violation> {
-        let (model, covered) = (&self.model, self.model.owned(&self.model.named(who)));
+        let model = &self.model;
+        let covered = self.model.owned(&self.model.named(who));
         let mut seen = BTreeSet::new();
         let cases = model
             .cases
@@ -167,10 +171,8 @@ impl Sequence {
     pub(super) async fn compare_outbox(&mut self) -> Result<(), Violation> {
         for item in self.call(|calls| async move { calls.pull().await }).await? {
             for handle in item.linked_handles.iter().chain([&item.handle]) {
-                let (knows, purposes) = (
-                    &mut self.recipient,
-                    item.purposes.iter().map(|it| (handle.clone(), it.clone())),
-                );
+                let knows = &mut self.recipient;
+                let purposes = item.purposes.iter().map(|it| (handle.clone(), it.clone()));
                 match item.kind() {
                     Kind::Withdrawal | Kind::Objection | Kind::Completion => knows.stopped.extend(purposes),
                     Kind::Resumption => knows.stopped = &knows.stopped - &purposes.collect(),
@@ -181,9 +183,11 @@ impl Sequence {
                 }
             }
         }
-        let (model, knows) = (&self.model, &self.recipient);
+        let model = &self.model;
+        let knows = &self.recipient;
         for (id, person) in model.people.iter().enumerate() {
-            let (who, handle) = (person.who, &person.handle);
+            let who = person.who;
+            let handle = &person.handle;
             ensure!(
                 if knows.erased.contains(handle) {
                     model.is_lost(id)

@@ -87,7 +87,8 @@ impl Model {
         id: &str,
         is_deferred: bool,
     ) -> Result<(), &'static str> {
-        let (named, messages) = (self.named(who), self.messages.len());
+        let named = self.named(who);
+        let messages = self.messages.len();
         let at = match self.erasures.iter().position(|it| it.id == id) {
             Some(at) if named.contains(&self.erasures[at].target) => at,
             Some(_) => return Err("a visitor's request depends on their person's erasure"),
@@ -138,7 +139,8 @@ impl Model {
 
     /// No erasure of a visitor or of an earlier person of the name delays one.
     fn hasten_parts(&mut self, at: usize) {
-        let (covered, wait) = (self.owned(&self.erasures[at].named), self.erasures[at].wait);
+        let covered = self.owned(&self.erasures[at].named);
+        let wait = self.erasures[at].wait;
         for part in self
             .erasures
             .iter_mut()
@@ -150,7 +152,8 @@ impl Model {
 
     /// Starts the erasure with this index.
     pub(super) fn fence(&mut self, at: usize) {
-        let (id, named) = (self.erasures[at].id.clone(), self.erasures[at].named.clone());
+        let id = self.erasures[at].id.clone();
+        let named = self.erasures[at].named.clone();
         self.erasures[at].stage = Stage::Fenced;
         let donors = Vec::from_iter(named.iter().filter_map(|it| Some(self.donor(*it)?.id.clone())));
         for person in self.owned(&named) {

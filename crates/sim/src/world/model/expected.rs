@@ -123,7 +123,8 @@ impl Model {
 
     /// Returns what a read for a purpose must return. What the model does not describe is as `actual`.
     pub(super) fn serves(&self, message: &Message, purpose: Purpose, actual: Served) -> Served {
-        let (person, stored_for) = (message.person, message.chat.purpose);
+        let person = message.person;
+        let stored_for = message.chat.purpose;
         let is_readable =
             self.permits_owner(person, purpose) && (!message.may_be_removed || actual.reference);
         let is_unopposed = |id| self.open_objections(id, stored_for) == 0;

@@ -48,11 +48,9 @@ pub fn offer(seed: u64) -> Result<Option<&'static str>, String> {
         world.bootstrap();
         world.await_step("the realm is bootstrapped", BOOTSTRAP_MAX, World::all_serve)?;
         world.split_leaders(CONTROL, DATA)?;
-        let (net, from, to) = (
-            world.net.clone(),
-            world.nodes[CONTROL].host(),
-            world.nodes[DATA].host(),
-        );
+        let net = world.net.clone();
+        let from = world.nodes[CONTROL].host();
+        let to = world.nodes[DATA].host();
         let script = script(world.sequence(0), move |link| net.set_link(from, to, link));
         let script = world.clients.spawn(script);
         world.run_until_finished(STEP_MAX, &script);

@@ -111,7 +111,8 @@ impl World {
 
     /// Runs sequences concurrently, and returns the shortest failure.
     fn run_batch(&mut self, sequences: Vec<Vec<Step>>) -> Result<Result<(), Failure>, String> {
-        let (running, passed) = (Arc::new(()), CancellationToken::new());
+        let running = Arc::new(());
+        let passed = CancellationToken::new();
         let runs = sequences.into_iter().enumerate().map(|(number, ops)| {
             let sequence = Sequence {
                 days: (Some(Arc::clone(&running)), passed.clone()),

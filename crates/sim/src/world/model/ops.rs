@@ -183,7 +183,8 @@ pub(super) fn sequence(random: &mut SmallRng, length: usize) -> Vec<Step> {
 }
 
 fn operation(random: &mut SmallRng, favourite: Purpose) -> Op {
-    let (who, number) = (random.random_range(0..PEOPLE), random.random_range(0..PEOPLE));
+    let who = random.random_range(0..PEOPLE);
+    let number = random.random_range(0..PEOPLE);
     let [other, third] = [(); 2].map(|()| (who + random.random_range(1..PEOPLE)) % PEOPLE);
     let purpose = Purpose::ALL
         .get(random.random_range(0..8))

@@ -68,11 +68,9 @@ impl Calls {
             start: PageStart::End,
             size: 1,
         };
-        let (service, chat, purpose) = (
-            &self.services.chat,
-            ConversationName::ExternalRef(text.to_owned()),
-            name(purpose),
-        );
+        let service = &self.services.chat;
+        let chat = ConversationName::ExternalRef(text.to_owned());
+        let purpose = name(purpose);
         let page = service
             .messages(&self.tenant, by, &chat, &purpose, request)
             .await?;
@@ -104,15 +102,13 @@ impl Calls {
         let request = request!(rights::ExportSubjectRequest {
             subject: reference(who)
         });
-        let (mut items, mut texts) = (
-            Box::pin(
-                self.services
-                    .rights
-                    .export_subject(&self.tenant, PLATFORM, request),
-            )
-            .await?,
-            Vec::new(),
-        );
+        let mut items = Box::pin(
+            self.services
+                .rights
+                .export_subject(&self.tenant, PLATFORM, request),
+        )
+        .await?;
+        let mut texts = Vec::new();
         while let Some(item) = items.try_next().await? {
             if let ExportItem::Message(message) = item {
                 texts.extend(text_of(&message));

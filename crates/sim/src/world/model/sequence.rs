@@ -98,7 +98,9 @@ impl Sequence {
         T: Send + 'static,
         F: Future<Output = ApiResult<T>> + Send + 'static,
     {
-        let (node, tenant, review) = (self.nodes[index], self.tenant.clone(), self.review);
+        let node = self.nodes[index];
+        let tenant = self.tenant.clone();
+        let review = self.review;
         match self
             .caller
             .call_services(node, move |services| {
@@ -239,10 +241,8 @@ impl Sequence {
                 .await?
                 .is_some_and(|row| row.state.cancelled().is_some())
             {
-                let (listed, subject) = (
-                    self.call(|calls| async move { calls.deferred().await }).await?,
-                    reference(self.model.people[target].who),
-                );
+                let listed = self.call(|calls| async move { calls.deferred().await }).await?;
+                let subject = reference(self.model.people[target].who);
                 let new = listed
                     .into_iter()
                     .find(|it| it.subject == subject && self.model.erasure(&it.id).is_none());
@@ -280,7 +280,8 @@ impl Sequence {
     /// Learns which deferred erasures have started or were lifted. That depends on the conversations that holds cover,
     /// which the model does not describe.
     async fn follow_deferrals(&mut self, must_start: bool) -> Result<(), Violation> {
-        let (mut listed, mut started) = (Vec::new(), Vec::new());
+        let mut listed = Vec::new();
+        let mut started = Vec::new();
         for attempt in 1..=POLL.1 {
             if !self.model.erasures.iter().any(Erasure::is_deferred) {
                 return Ok(());
@@ -303,11 +304,9 @@ impl Sequence {
             if !erasure.is_deferred() {
                 continue;
             }
-            let (id, target, who) = (
-                erasure.id.clone(),
-                erasure.target,
-                self.model.people[erasure.target].who,
-            );
+            let id = erasure.id.clone();
+            let target = erasure.target;
+            let who = self.model.people[erasure.target].who;
             let has_newer = self.model.messages[erasure.messages..]
                 .iter()
                 .any(|it| it.person == target && !it.has_ended && !it.may_be_removed);

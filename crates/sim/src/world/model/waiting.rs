@@ -16,7 +16,9 @@ pub(super) enum Queued {
 impl Model {
     /// Applies a decision under a reference, and queues it for the people who are fenced.
     pub(super) fn decide(&mut self, who: Who, mut decision: Queued) {
-        let (mut acting, mut queues, mut named) = (self.current(who), Vec::new(), self.named(who));
+        let mut acting = self.current(who);
+        let mut queues = Vec::new();
+        let mut named = self.named(who);
         named.sort_by_key(|id| self.people[*id].slot);
         for id in named.into_iter().filter(|id| !self.is_in_use(*id)) {
             let owner = self.root(id);

@@ -67,11 +67,13 @@ impl World {
 
     /// Asks random running nodes until one reports facts that `hold`.
     fn await_facts(&mut self, what: &str, hold: impl Fn(&Facts) -> bool) -> Result<Facts, String> {
-        let (end, mut last) = (self.now + STEP_MAX, None);
+        let end = self.now + STEP_MAX;
+        let mut last = None;
         while self.now < end {
             let at = self.other_than(&self.down());
             let core = self.nodes[at].core().ok_or("a node is down")?;
-            let (shared, rollbacks) = (Arc::clone(&core.shared), Arc::clone(&core.rollbacks));
+            let shared = Arc::clone(&core.shared);
+            let rollbacks = Arc::clone(&core.rollbacks);
             let asking = {
                 let _runtime = self.nodes[at].enter();
                 tokio::spawn(async move { survey::current_facts(&shared, &rollbacks).await })
@@ -125,7 +127,9 @@ impl World {
         let mut lines = String::new();
         for (node, core) in self.nodes.iter().filter_map(|node| Some((node, node.core()?))) {
             for replica in (0..=settings::DATA_GROUPS).filter_map(|id| core.raft().group(GroupId(id))) {
-                let (id, serves, members) = (node.id, node.serves(), replica.leadership().members);
+                let id = node.id;
+                let serves = node.serves();
+                let members = replica.leadership().members;
                 lines += &format!(
                     "\n    node {id}, serves: {serves}, group {}: voters {:?}, joint {:?}",
                     replica.id(),
@@ -140,7 +144,8 @@ impl World {
     /// Weakens the cluster, and stops as many nodes as are approved then.
     fn stop_approved(&mut self, approves: Approval) -> Result<(), String> {
         let weak = self.other_than(&[]);
-        let (fails, returns) = (self.random.random_ratio(3, 4), self.random.random_ratio(1, 2));
+        let fails = self.random.random_ratio(3, 4);
+        let returns = self.random.random_ratio(1, 2);
         if fails {
             self.crash(weak, Crash::Power);
         }
@@ -155,7 +160,8 @@ impl World {
             self.run_for(delay);
         }
         let facts = self.await_facts("a node has a majority", |_| true)?;
-        let (mut order, mut stopped) = (Vec::from_iter(facts.domains.keys().copied()), NodeSet::new());
+        let mut order = Vec::from_iter(facts.domains.keys().copied());
+        let mut stopped = NodeSet::new();
         order.shuffle(&mut self.random);
         for id in order {
             if approves(&facts, &(&stopped | &NodeSet::from([id]))) {
@@ -196,7 +202,8 @@ impl World {
     fn destroy_without_the_lost_node(&mut self) -> Result<(), String> {
         let lost = self.down()[0];
         self.serve_without_all(&[lost])?;
-        let (through, id) = (self.other_than(&[lost]), self.nodes[lost].id);
+        let through = self.other_than(&[lost]);
+        let id = self.nodes[lost].id;
         let erasing = self.start_erasure(through);
         self.await_destruction(&erasing, lost)?;
         let is_missed = self.control(|view| {

@@ -37,10 +37,8 @@ impl World {
     pub(super) fn prepare_moves(&mut self) -> Result<(), String> {
         // A directed absence may have left a node down.
         self.await_step("all nodes serve before the moves", STEP_MAX, World::all_serve)?;
-        let (joining, is_manual) = (
-            self.random.random_range(1..=JOINING_MAX),
-            self.random.random_ratio(if self.splits { 3 } else { 2 }, 4),
-        );
+        let joining = self.random.random_range(1..=JOINING_MAX);
+        let is_manual = self.random.random_ratio(if self.splits { 3 } else { 2 }, 4);
         let early = self.random.random_range(0..=joining);
         self.add_learners(early)?;
         self.create_table(is_manual, REPLACE_AFTER_S)?;
@@ -135,11 +133,9 @@ impl World {
             .iter()
             .filter(|node| node.serves() && node.id.0 <= BOOTSTRAP_NODES)
             .choose(&mut self.random)?;
-        let (shared, coverage, _runtime) = (
-            Arc::clone(&node.core()?.shared),
-            self.coverage.clone(),
-            node.enter(),
-        );
+        let shared = Arc::clone(&node.core()?.shared);
+        let coverage = self.coverage.clone();
+        let _runtime = node.enter();
         tokio::spawn(async move {
             let (requested, event) = match table.drained.first() {
                 _ if splits => (

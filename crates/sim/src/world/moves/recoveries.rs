@@ -113,7 +113,8 @@ async fn read(caller: Caller, node: Node, chat: KnownChat) -> Result<Vec<Row>, O
 impl World {
     fn lose_and_recover(&mut self) -> Result<Recovered, String> {
         let (mut chats, order) = self.place_on_learners()?;
-        let (erased, stop) = (chats.remove(0), Arc::new(AtomicBool::new(false)));
+        let erased = chats.remove(0);
+        let stop = Arc::new(AtomicBool::new(false));
         let (group, [survivor, other, _]) = (group_of(&erased), order);
         for (client, chat) in (1..).zip(chats.iter().chain(&chats).chain([&erased])) {
             let workload = Workload::new(
@@ -188,13 +189,12 @@ impl World {
         let creating = self.clients.spawn(workload.create_initial_chats());
         self.run_until_finished(STEP_MAX, &creating);
         let chats = Vec::from_iter(self.ledger.state().chats.values().cloned());
-        let (group, mut order) = (
-            group_of(chats.first().ok_or("no conversation was created")?),
-            [0, 1, 2],
-        );
+        let group = group_of(chats.first().ok_or("no conversation was created")?);
+        let mut order = [0, 1, 2];
         order.shuffle(&mut self.random);
         for (from, to) in order[1..].iter().zip(LOST) {
-            let (from, to) = (self.nodes[*from].id, self.nodes[to].id);
+            let from = self.nodes[*from].id;
+            let to = self.nodes[to].id;
             self.operate(0, "move a replica", move |shared| async move {
                 operator::move_replica(&shared, group, from, to).await.is_ok()
             })?;
@@ -213,14 +213,17 @@ impl World {
             .iter()
             .flat_map(|one| others.iter().map(move |other| (*one, *other)))
         {
-            let (one, other) = (self.nodes[one].host(), self.nodes[other].host());
+            let one = self.nodes[one].host();
+            let other = self.nodes[other].host();
             self.net.set_link(one, other, Link::Cut);
             self.net.set_link(other, one, Link::Cut);
         }
     }
 
     fn erase_through(&mut self, at: usize, chat: &KnownChat) -> Result<(), String> {
-        let (caller, node, id) = (self.caller(0), self.callable_nodes()[at], chat.id);
+        let caller = self.caller(0);
+        let node = self.callable_nodes()[at];
+        let id = chat.id;
         let erase = Erase {
             target: Target::Chat(chat.create.chat),
             request: Some(Request(u32::MAX)),
@@ -245,7 +248,9 @@ impl World {
         let returns = self.now + self.random.random_range(0..RETURN_MAX);
         let restarts = self.now + self.random.random_range(0..2 * RETURN_MAX);
         let mut steps_to_crash = self.random.random_range(0..30u32).checked_sub(10);
-        let (end, mut started, mut is_away) = (self.now + 3 * STEP_MAX, None, true);
+        let end = self.now + 3 * STEP_MAX;
+        let mut started = None;
+        let mut is_away = true;
         while self.now < end {
             self.step();
             let how = if self.random.random() {
@@ -310,7 +315,8 @@ impl World {
         chats: &[KnownChat],
         (group, started): (GroupId, Tick),
     ) -> Result<usize, String> {
-        let (mut stored, mut lost) = (BTreeMap::<Chat, _>::new(), 0);
+        let mut stored = BTreeMap::<Chat, _>::new();
+        let mut lost = 0;
         for chat in chats {
             let node = self.callable_nodes()[self.random.random_range(0..5)];
             stored.insert(chat.create.chat, (group_of(chat), self.read_all(node, chat)?));

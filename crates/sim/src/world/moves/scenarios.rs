@@ -39,17 +39,15 @@ pub enum Trap {
 /// The step that did not happen, unless there was a violation before.
 pub fn run_trap(seed: u64, trap: Trap, options: Options) -> Result<Vec<String>, String> {
     on_own_thread(seed, move || {
-        let (mut world, purge) = (
-            World::new(
-                seed,
-                Options {
-                    moves: true,
-                    wide: false,
-                    ..options
-                },
-            ),
-            Arc::new(LatePurge::default()),
+        let mut world = World::new(
+            seed,
+            Options {
+                moves: true,
+                wide: false,
+                ..options
+            },
         );
+        let purge = Arc::new(LatePurge::default());
         world.machines.data = purge.clone();
         world.bootstrap();
         world.await_step("the realm is bootstrapped", BOOTSTRAP_MAX, World::all_serve)?;

@@ -113,11 +113,9 @@ impl Caller {
         let create = &file.chat.create;
         let operation = Operation::Download(create.chat, file.row.seq);
         let call = self.ledger.start(self.client, node, operation);
-        let (tenant, name, id) = (
-            names::tenant(create.tenant),
-            ConversationName::Id(file.chat.id),
-            file.id,
-        );
+        let tenant = names::tenant(create.tenant);
+        let name = ConversationName::Id(file.chat.id);
+        let id = file.id;
         let response = self
             .call_services(node, move |services| {
                 boxed(serve_download(services, tenant, name, id))

@@ -241,11 +241,11 @@ impl Workload {
             },
             (_, None) => TailStart::Now,
         };
-        let (events, limit) = (
-            self.random.random_range(1..20),
-            self.random.random_range(200..4_000),
-        );
-        let (caller, chat, node) = (self.caller.clone(), chat.clone(), self.node());
+        let events = self.random.random_range(1..20);
+        let limit = self.random.random_range(200..4_000);
+        let caller = self.caller.clone();
+        let chat = chat.clone();
+        let node = self.node();
         // The tail runs while the client continues with other operations.
         tokio::spawn(async move {
             let limit = Duration::from_millis(limit);

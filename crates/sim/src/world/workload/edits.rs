@@ -23,7 +23,8 @@ impl Caller {
             parts: vec![names::part(edit.text, &edit.about)],
             drops_about: true,
         };
-        let (tenant, name) = (names::tenant(chat.create.tenant), ConversationName::Id(chat.id));
+        let tenant = names::tenant(chat.create.tenant);
+        let name = ConversationName::Id(chat.id);
         let message = MessageRef::Seq(eunoe_types::Seq(edit.seq));
         let result = self
             .call_services(node, move |services| {
@@ -61,7 +62,8 @@ impl Caller {
         let call = self
             .ledger
             .start(self.client, node, Operation::Redact(chat.create.chat, seq));
-        let (tenant, name) = (names::tenant(chat.create.tenant), ConversationName::Id(chat.id));
+        let tenant = names::tenant(chat.create.tenant);
+        let name = ConversationName::Id(chat.id);
         let message = MessageRef::Seq(eunoe_types::Seq(seq));
         let result = self
             .call_services(node, move |services| {

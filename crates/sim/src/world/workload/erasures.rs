@@ -66,13 +66,11 @@ impl Caller {
     pub(crate) async fn cancel(&self, node: Node, number: ErasureNo) -> Outcome {
         let (tenant, id) = self.ledger.state().erasure(number);
         let call = self.ledger.start(self.client, node, Operation::Cancel(number));
-        let (name, by) = (
-            names::tenant(tenant),
-            ErasureCanceller {
-                is_dpo: true,
-                person: names::requester("dpo"),
-            },
-        );
+        let name = names::tenant(tenant);
+        let by = ErasureCanceller {
+            is_dpo: true,
+            person: names::requester("dpo"),
+        };
         let result = self
             .call_services(node, move |services| {
                 boxed(async move { services.erasure.cancel_erasure(&name, &id, &by).await })

@@ -109,7 +109,8 @@ impl Caller {
         let call = self
             .ledger
             .start(self.client, node, Operation::Create(create.clone()));
-        let (tenant, new) = (names::tenant(create.tenant), names::conversation(&create));
+        let tenant = names::tenant(create.tenant);
+        let new = names::conversation(&create);
         let result = self
             .call_services(node, move |services| {
                 boxed(async move {
@@ -143,7 +144,8 @@ impl Caller {
         let call = self
             .ledger
             .start(self.client, node, Operation::Close(chat.create.chat));
-        let (tenant, name) = (names::tenant(chat.create.tenant), ConversationName::Id(chat.id));
+        let tenant = names::tenant(chat.create.tenant);
+        let name = ConversationName::Id(chat.id);
         let result = self
             .call_services(node, move |services| {
                 boxed(async move {
@@ -233,7 +235,8 @@ impl Caller {
         let call = self
             .ledger
             .start(self.client, node, Operation::Read(chat.create.chat));
-        let (tenant, name) = (names::tenant(chat.create.tenant), ConversationName::Id(chat.id));
+        let tenant = names::tenant(chat.create.tenant);
+        let name = ConversationName::Id(chat.id);
         let request = PageRequest {
             only: Vec::new(),
             view: None,
@@ -294,7 +297,8 @@ impl Caller {
             start,
         };
         let call_id = self.ledger.start(self.client, node, operation);
-        let (tenant, name) = (names::tenant(chat.create.tenant), ConversationName::Id(chat.id));
+        let tenant = names::tenant(chat.create.tenant);
+        let name = ConversationName::Id(chat.id);
         let start = match (start, &chat.position) {
             (TailStart::Now, _) => Start::Now,
             (TailStart::After(seq), _) => Start::After(eunoe_types::Seq(seq)),

@@ -27,14 +27,12 @@ const MESSAGES: usize = 2;
 impl Caller {
     /// Sets the rule for a retention class. Returns whether that succeeded.
     async fn put_rule(&self, node: Node, name: &'static str, periods: RetentionPeriods) -> bool {
-        let (tenant, rule) = (
-            names::tenant(names::EXPIRING_TENANT),
-            NewRetention {
-                name: name.into(),
-                periods,
-                after: None,
-            },
-        );
+        let tenant = names::tenant(names::EXPIRING_TENANT);
+        let rule = NewRetention {
+            name: name.into(),
+            periods,
+            after: None,
+        };
         let result = self
             .call_services(node, move |services| {
                 boxed(async move { services.retention.put_retention(&tenant, rule).await })

@@ -71,7 +71,8 @@ proptest! {
 #[test]
 fn mutated_histories_are_a_mix_of_valid_and_invalid() {
     let mut runner = TestRunner::deterministic();
-    let (mut valid, mut invalid) = (0, 0);
+    let mut valid = 0;
+    let mut invalid = 0;
     for _ in 0..1_000 {
         let changed = (plan(), change(), 0usize..20)
             .new_tree(&mut runner)

@@ -93,10 +93,12 @@ struct SingleCopy {
 /// Executes each planned call at a distinct instant between its request and its response, and returns the
 /// history.
 pub(crate) fn history(plan: &[PlannedCall]) -> History {
-    let (mut history, mut copy) = (History::default(), SingleCopy::default());
+    let mut history = History::default();
+    let mut copy = SingleCopy::default();
     for (number, planned) in (0u64..).zip(plan) {
         let at = 100 + 10 * number;
-        let (started, ended) = (at - planned.before, at + planned.after);
+        let started = at - planned.before;
+        let ended = at + planned.after;
         let id = history.start(started, Client(0), Node(0), operation(&planned.act, copy.known));
         if planned.delivery == Delivery::Unavailable {
             history.end(id, ended, Outcome::Refused(Refusal::Unavailable));

@@ -135,7 +135,8 @@ fn narrow() -> Options {
 
 /// Runs the seeds on all cores.
 fn assert_no_violations(seeds: impl Iterator<Item = u64> + Send, options: Options) -> Coverage {
-    let (coverage, seeds) = (Coverage::default(), Mutex::new(seeds));
+    let coverage = Coverage::default();
+    let seeds = Mutex::new(seeds);
     let next = || seeds.lock().expect("not poisoned").next();
     thread::scope(|scope| {
         for _ in 0..thread::available_parallelism().map_or(1, usize::from) {
@@ -274,7 +275,8 @@ fn approved_stops_and_losses_between_repairs_lose_nothing() {
 
 #[test]
 fn a_recovery_loses_only_what_the_former_group_acknowledged_before() {
-    let (mut lost_messages, mut ran_twice) = (0, false);
+    let mut lost_messages = 0;
+    let mut ran_twice = false;
     // It ends once the runs have reached both situations.
     for seed in 1..=30 {
         let run = lose_and_recover(seed).unwrap_or_else(|violation| panic!("seed {seed}: {violation}"));
@@ -326,7 +328,8 @@ fn the_same_seed_gives_the_same_trace() {
             keeps_trace: true,
             ..Options::default()
         };
-        let (one, two) = (run(seed, options), run(seed, options));
+        let one = run(seed, options);
+        let two = run(seed, options);
         let differ = one.trace.iter().zip(&two.trace).find(|(one, two)| one != two);
         assert_eq!(differ, None, "seed {seed}");
         assert_eq!(

@@ -5,8 +5,10 @@ use super::*;
 #[test]
 fn deferred_appends_share_one_sync() {
     let storage = TestStorage::new(1 << 20);
-    let (log, (sender, completed)) = (storage.open(), sync_channel(16));
-    let (deferral, _overlapping) = (log.defer_syncs(), log.defer_syncs());
+    let log = storage.open();
+    let (sender, completed) = sync_channel(16);
+    let deferral = log.defer_syncs();
+    let _overlapping = log.defer_syncs();
     for group in 1..=16 {
         let sender = sender.clone();
         log.append(

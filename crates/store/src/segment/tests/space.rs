@@ -110,7 +110,8 @@ fn compaction_has_bounded_write_amplification() {
         fill(&log, A, |_| ());
         (log.stats().bytes, log.stats().relocated)
     };
-    let ((lagging, relocated), (baseline, none)) = (written(true), written(false));
+    let (lagging, relocated) = written(true);
+    let (baseline, none) = written(false);
     assert_eq!(none, 0, "nothing is relocated while all groups purge");
     assert!(relocated > 20, "all records are relocated, more than once");
     assert!(

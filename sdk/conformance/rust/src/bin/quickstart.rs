@@ -7,7 +7,9 @@ use eunoe_client::{Client, Context, MessageQuery, Pem, input};
 #[tokio::main]
 async fn main() -> Result<(), eunoe_client::ClientError> {
     let pem = |name: &str| Pem::Path(format!(".eunoe/tls/{name}").into());
-    let (ca, cert, key) = (pem("ca.pem"), pem("platform.pem"), pem("platform.key"));
+    let ca = pem("ca.pem");
+    let cert = pem("platform.pem");
+    let key = pem("platform.key");
     let endpoints = std::env::args().skip(1);
     let client = Client::connect(Context::new(endpoints, ca, cert, key, "acme")).await?;
 

@@ -17,7 +17,8 @@ async fn only_a_dpo_can_erase_an_agent_with_the_chats_of_their_customers() {
     let mut data = ReleasedData::start(VERSION_8).await;
     VERSION_8.until_upgraded(&data.cluster).await;
     let [old, new] = Cli::both(VERSION_8, &data.cluster);
-    let (client, mut ids) = (data.cluster.client("demo").await, Vec::new());
+    let client = data.cluster.client("demo").await;
+    let mut ids = Vec::new();
     for name in ["ida", "tom", "uwe"] {
         let opening = input::support(name, input::participant(ParticipantKind::Agent, name), "support");
         ids.push(client.create_conversation(opening).await.unwrap().conversation.id);

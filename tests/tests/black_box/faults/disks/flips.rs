@@ -166,7 +166,8 @@ async fn e18_flipped_byte_in_any_file_stops_the_node_or_is_harmless() {
         }
     }
     let kinds: Vec<Kind> = CASES.iter().map(|(kind, ..)| *kind).collect();
-    let (mut random, mut stopped) = (Random::new(), 0);
+    let mut random = Random::new();
+    let mut stopped = 0;
     let flips = std::env::var("EUNOE_FLIPS").map_or(FLIPS_DEFAULT, |flips| flips.parse().unwrap());
     for _ in 0..flips {
         let path = world.find(random.pick(&kinds));
@@ -395,7 +396,8 @@ fn copy(from: &Path, to: &Path) {
 /// content.
 fn last_record(manifest: &[u8]) -> u64 {
     const HEAD_BYTES: usize = 7;
-    let (mut at, mut last) = (0, 0);
+    let mut at = 0;
+    let mut last = 0;
     while at + HEAD_BYTES < manifest.len() {
         last = at;
         at += HEAD_BYTES + usize::from(u16::from_le_bytes([manifest[at + 4], manifest[at + 5]]));

@@ -35,7 +35,8 @@ async fn run_power_failures(nodes: &[u64]) {
     let mut cluster = start_on(&disks, LIMITS).await;
     let client = cluster.client(TENANT).await;
     let load = Load::start(&client).await;
-    let (progress, mut random) = (load.progress(), Random::new());
+    let progress = load.progress();
+    let mut random = Random::new();
     for failure in 0..failures {
         progress.advance(ADVANCE).await;
         kill_simultaneously(&cluster, nodes).await;

@@ -13,7 +13,8 @@ async fn the_reserve_refuses_new_data_until_an_erasure_frees_space() {
     let mut disks = disks([NODE]);
     let cluster = start_on(&disks, "").await;
     until_upgraded(&cluster).await;
-    let (shop, noisy) = (shop(&cluster, "shop").await, Tenant::new(&cluster, "noisy"));
+    let shop = shop(&cluster, "shop").await;
+    let noisy = Tenant::new(&cluster, "noisy");
     noisy.chat("flood").await;
     disks.get_mut(&NODE).unwrap().leave_free(300 << 20);
     let line = upload(&noisy, "flood", 16 << 20);

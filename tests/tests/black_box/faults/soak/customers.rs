@@ -67,7 +67,8 @@ pub(super) async fn apply_policy(cluster: &Cluster) {
 
 /// Compares what a node shows of these customers with what their rights allow.
 pub(super) async fn check(cluster: &Cluster, node: u64, customers: &[Customer]) -> Anomalies {
-    let (client, mut anomalies) = (cluster.client_of(node, TENANT).await, Anomalies::default());
+    let client = cluster.client_of(node, TENANT).await;
+    let mut anomalies = Anomalies::default();
     let found = search_tenant(&client).await;
     for customer in customers {
         let differences = [customer.compare(&client).await, customer.compare_search(&found)];
@@ -102,7 +103,8 @@ async fn search_tenant(client: &Client) -> BTreeSet<String> {
 
 /// Releases the holds of these customers, and waits until their deferred erasures have started.
 pub(super) async fn release_holds(cluster: &Cluster, customers: &mut [Customer]) {
-    let (client, dpo) = (cluster.client(TENANT).await, dpo(cluster).await);
+    let client = cluster.client(TENANT).await;
+    let dpo = dpo(cluster).await;
     for customer in &mut *customers {
         if let Some(hold_id) = customer.hold.take() {
             let request = ReleaseHoldRequest {
@@ -265,7 +267,8 @@ impl Customer {
                 result => break result.unwrap(),
             }
         };
-        let (mut messages, mut attributes) = (Vec::new(), Vec::new());
+        let mut messages = Vec::new();
+        let mut attributes = Vec::new();
         for item in items {
             if let Item::Message(message) = item {
                 messages.push(message);

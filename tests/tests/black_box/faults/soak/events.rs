@@ -33,7 +33,8 @@ const APPLIED_MEANWHILE: u64 = 1_000;
 impl Soak {
     /// Executes a step under this load and records it.
     pub(super) async fn execute(&mut self, step: &Step, load: &Progress) {
-        let ((victim, other), from) = (self.targets(step, load).await, Instant::now());
+        let (victim, other) = self.targets(step, load).await;
+        let from = Instant::now();
         let loss = match step.with_loss {
             true => ", and packets to the other are lost",
             false => "",
@@ -94,7 +95,8 @@ impl Soak {
     async fn targets(&self, step: &Step, load: &Progress) -> (u64, u64) {
         let nodes = self.cluster.nodes();
         let at = |index: usize| nodes[index % nodes.len()];
-        let (victim, other) = (at(step.victim), at(step.victim + step.other));
+        let victim = at(step.victim);
+        let other = at(step.victim + step.other);
         match step.event {
             Event::FullDisk => (DISK, LONG_RUNNING),
             Event::Members | Event::LostVoter => {
@@ -135,7 +137,8 @@ impl Soak {
     /// returns its epoch. A re-key that was already in progress may omit a node that was down, and that node
     /// may not know yet what it missed.
     pub(super) async fn until_reshared(&self) -> u64 {
-        let (nodes, mut before) = (self.cluster.nodes(), 0);
+        let nodes = self.cluster.nodes();
+        let mut before = 0;
         for node in &nodes {
             before = before.max(self.cluster.status_of(*node).await.epoch);
         }
@@ -163,7 +166,8 @@ impl Soak {
 
     /// Delays the packets to a node and measures the delay.
     async fn delay_and_measure(&mut self, step: &Step, node: u64) {
-        let (machines, findings) = (self.cluster.machines(), &mut self.report.findings);
+        let machines = self.cluster.machines();
+        let findings = &mut self.report.findings;
         findings.baseline_trips.push(machines.round_trip(node).await);
         machines.delay_traffic(node).await;
         let end = Instant::now() + Duration::from_secs(step.seconds);

@@ -19,7 +19,8 @@ pub(super) fn keep(cluster: &Path, dir: &Path) -> io::Result<()> {
 
 #[test]
 fn only_the_node_logs_are_copied() {
-    let (cluster, destination) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let cluster = tempfile::tempdir().unwrap();
+    let destination = tempfile::tempdir().unwrap();
     for node in ["node-1", "node-4"] {
         let node_dir = cluster.path().join(node);
         fs::create_dir_all(node_dir.join("state")).unwrap();

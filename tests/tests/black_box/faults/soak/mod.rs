@@ -94,7 +94,8 @@ struct Soak {
 
 impl Soak {
     async fn start(time: Duration) -> Self {
-        let (disk, backups) = (Disk::mount(), tempfile::tempdir().unwrap());
+        let disk = Disk::mount();
+        let backups = tempfile::tempdir().unwrap();
         let destination = backups.path().join("sets");
         let cluster = Cluster::start_with(Setup {
             nodes: NODES,
@@ -139,7 +140,8 @@ impl Soak {
         let name = format!("round-{}", self.stored.len());
         let erasing = ErasureLoad::start(&self.cluster, &name).await;
         let serving = CustomerLoad::start(&self.cluster, name).await;
-        let (limited_since, before) = (Instant::now(), progress.acks());
+        let limited_since = Instant::now();
+        let before = progress.acks();
         for step in plan::round(random, self.cluster.nodes().len()) {
             Box::pin(self.execute(&step, &progress)).await;
             // Wait for the reshare: a node that failed before it could take a share that the others need.

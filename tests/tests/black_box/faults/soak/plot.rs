@@ -45,11 +45,13 @@ struct Bar {
 
 impl PlotData {
     fn read(lines: &Path) -> Result<Self, Failure> {
-        let (mut data, mut before) = (Self::default(), (0.0, 0.0));
+        let mut data = Self::default();
+        let mut before = (0.0, 0.0);
         for line in fs::read_to_string(lines)?.lines() {
             let line: Value = serde_json::from_str(line)?;
             let number = |name: &str| line[name].as_f64().unwrap_or_default();
-            let (seconds, minute) = (number("seconds"), number("seconds") / 60.0);
+            let seconds = number("seconds");
+            let minute = number("seconds") / 60.0;
             data.end = minute.max(data.end);
             if let Some(event) = line["event"].as_str() {
                 data.events.push(Bar {
@@ -59,7 +61,8 @@ impl PlotData {
                 });
             } else if let Some(node) = line["node"].as_u64() {
                 let mib = |name: &str| line["usage"][name].as_f64().unwrap_or_default() / MIB as f64;
-                let (memory, disk) = (mib("memory_bytes"), mib("disk_bytes"));
+                let memory = mib("memory_bytes");
+                let disk = mib("disk_bytes");
                 data.memory.entry(node).or_default().push((minute, memory));
                 data.disk.entry(node).or_default().push((minute, disk));
             } else if let Some(acknowledged) = line["acknowledged"].as_f64() {
@@ -157,7 +160,8 @@ fn draw_events(panel: &Panel<'_>, data: &PlotData) -> Result<(), Failure> {
 #[test]
 fn plot_has_a_curve_for_each_node_and_names_the_events() {
     let dir = tempfile::tempdir().unwrap();
-    let (lines, picture) = (dir.path().join("lines"), dir.path().join("picture.svg"));
+    let lines = dir.path().join("lines");
+    let picture = dir.path().join("picture.svg");
     let usage = r#"{"memory_bytes":99000000,"open_files":60,"disk_bytes":88000000}"#;
     let text = format!(
         "{{\"seconds\":0.0,\"node\":1,\"usage\":{usage}}}\n{{\"seconds\":0.0,\"acknowledged\":0}}\n\

@@ -137,7 +137,8 @@ impl Report {
 
     fn draw(&self) {
         let plots = env::var_os(PLOTS).map_or_else(|| self.dir.clone(), PathBuf::from);
-        let (lines, picture) = (self.dir.join(LINES), plots.join(PICTURE));
+        let lines = self.dir.join(LINES);
+        let picture = plots.join(PICTURE);
         eprintln!("samples of the nodes: {}", lines.display());
         let shown = picture.display().to_string();
         // Plot in a thread, so that a panic in it cannot abort a panic that is already unwinding.
@@ -201,7 +202,8 @@ impl Display for Findings {
 
 impl Findings {
     fn counts(&self) -> [(&'static str, String); 13] {
-        let (pace, anomalies) = (&self.pace, &self.anomalies);
+        let pace = &self.pace;
+        let anomalies = &self.anomalies;
         let pace = [pace.initial, pace.target(), pace.reached()].map(|pace| pace.to_string());
         let end = match self.is_complete {
             true => "yes",
@@ -254,7 +256,8 @@ impl Findings {
             return "no delay was injected".to_owned();
         };
         let ms = |time: Option<&Duration>| time.map_or(0.0, |time| time.as_secs_f64() * 1_000.0);
-        let (usual, most) = (median(&self.baseline_trips), self.delayed_trips.iter().max());
+        let usual = median(&self.baseline_trips);
+        let most = self.delayed_trips.iter().max();
         let hardly = if late < LATE_MIN { ": barely delayed" } else { "" };
         format!(
             "{:.1}, {:.1}, {:.1}{hardly}",

@@ -38,7 +38,8 @@ pub(super) struct Sampler {
 
 impl Sampler {
     pub(super) fn start(meter: Meter, file: &Path) -> Self {
-        let (started, lines) = (Instant::now(), File::create(file).unwrap());
+        let started = Instant::now();
+        let lines = File::create(file).unwrap();
         let (updates, receiver) = channel();
         Self {
             started,
@@ -92,8 +93,10 @@ fn run_sampler(
     updates: &Receiver<SamplerMessage>,
     started: Instant,
 ) -> History {
-    let (mut history, mut next) = (History::new(), started);
-    let (mut load, mut before) = (Progress::default(), 0);
+    let mut history = History::new();
+    let mut next = started;
+    let mut load = Progress::default();
+    let mut before = 0;
     loop {
         let line = match updates.recv_timeout(next.saturating_duration_since(Instant::now())) {
             Ok(SamplerMessage::Load(another)) => {

@@ -23,8 +23,11 @@ impl Display for Nodes<'_> {
         for (node, usages) in self.0 {
             let of = |value: fn(&Usage) -> u64| usages.iter().map(value).collect::<Vec<u64>>();
             let memory = of(|usage| usage.memory_bytes / MIB);
-            let (files, disk) = (of(|usage| usage.open_files), of(|usage| usage.disk_bytes / MIB));
-            let (memory_range, files, disk) = (range(&memory), range(&files), range(&disk));
+            let files = of(|usage| usage.open_files);
+            let disk = of(|usage| usage.disk_bytes / MIB);
+            let memory_range = range(&memory);
+            let files = range(&files);
+            let disk = range(&disk);
             writeln!(
                 f,
                 "| {node} | {memory_range} | {files} | {disk} | {} |",
@@ -36,7 +39,8 @@ impl Display for Nodes<'_> {
 }
 
 fn range(values: &[u64]) -> String {
-    let (first, last) = (values.first().unwrap_or(&0), values.last().unwrap_or(&0));
+    let first = values.first().unwrap_or(&0);
+    let last = values.last().unwrap_or(&0);
     let most = values.iter().max().unwrap_or(&0);
     format!("{first}, at most {most}, {last}")
 }

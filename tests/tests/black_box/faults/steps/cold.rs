@@ -11,11 +11,9 @@ use crate::erasure::{TENANT, create_chat, erase, subject, until_full_grade};
 async fn e12_nodes_killed_right_after_a_switch_reconstruct_the_new_root() {
     let mut stage = FailpointCluster::start(false).await;
     let client = stage.cluster.client(TENANT).await;
-    let (anna, bert, kept) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-        create_chat(&client, "kept").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
+    let kept = create_chat(&client, "kept").await;
     let (leader, _) = stage.roles().await;
     let before = stage.only_share().await;
     let waiting = erase(&client, subject("anna", false)).await;

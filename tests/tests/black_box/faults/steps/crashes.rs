@@ -86,7 +86,8 @@ async fn kill_at(
     let process = stage.cluster.process(victim).clone();
     let armed = stage.arm(victim, step, FailpointAction::Kill);
     let client = stage.cluster.client_of(witness, TENANT).await;
-    let (mut erasures, mut erased) = (Vec::new(), Vec::new());
+    let mut erasures = Vec::new();
+    let mut erased = Vec::new();
     for number in 0..EPOCHS_MAX {
         let name = format!("{step}-{leads}-{number}");
         erased.push(create_chat(&client, &name).await);

@@ -18,13 +18,12 @@ async fn e14_message_encrypted_before_a_fence_and_stored_after_is_unreadable() {
     let client = stage.cluster.client(TENANT).await;
     for method in ["unary", "stream"] {
         let (leader, others) = stage.roles().await;
-        let (slow, witness) = (others[0], others[1]);
+        let slow = others[0];
+        let witness = others[1];
         let id = create_chat(&client, method).await;
         let process = stage.cluster.process(slow).clone();
-        let (slow_client, witness_client) = (
-            stage.cluster.client_of(slow, TENANT).await,
-            stage.cluster.client_of(witness, TENANT).await,
-        );
+        let slow_client = stage.cluster.client_of(slow, TENANT).await;
+        let witness_client = stage.cluster.client_of(witness, TENANT).await;
         // Make sure that the node has every key that it needs.
         assert_eq!(
             read_conversation(&slow_client, &id).await.0.len() as u64,

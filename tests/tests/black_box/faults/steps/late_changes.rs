@@ -14,7 +14,8 @@ impl FailpointCluster {
     /// error of the change, or its result.
     async fn overtake(&self, tenant: &Tenant<'_>, step: &str, change: &str, decision: &str) -> Value {
         let (leader, others) = self.roles().await;
-        let (slow, process) = (others[0], self.cluster.process(others[0]));
+        let slow = others[0];
+        let process = self.cluster.process(others[0]);
         let armed = self.arm(slow, step, FailpointAction::Stop);
         let decide = async {
             until_true("the change is checked", async || {

@@ -30,10 +30,8 @@ fn dump_memories(cluster: &Cluster, copies: &Copies, when: &str) -> Vec<PathBuf>
 async fn e27_memory_dumps_contain_live_keys_but_no_erased_keys() {
     let mut cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
     drop(client);
     let before = Copies::of(&mut cluster).await;
     for node in cluster.nodes() {
@@ -82,10 +80,8 @@ async fn e9_node_cut_off_during_an_erasure_refuses_reads_and_drops_its_keys() {
     })
     .await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
     drop(client);
     let before = Copies::of(&mut cluster).await;
     let leader_id = leader(&cluster, 1).await.unwrap();

@@ -79,7 +79,8 @@ fn attack(copies: &[&Copies], vaults: &[PathBuf], memory_dumps: &[PathBuf]) -> R
     let report = tokio::task::block_in_place(|| args.run()).unwrap();
     assert!(report.unread.is_empty(), "{:?}", report.unread);
     assert_eq!(report.strange_secrets, 0);
-    let (keys, messages) = (&report.keys, &report.messages);
+    let keys = &report.keys;
+    let messages = &report.messages;
     eprintln!("roots {:?}, keys {keys:?}, messages {messages:?}", report.roots);
     eprintln!("memory {:?}: {:?}", report.memory_keys, report.memory);
     report

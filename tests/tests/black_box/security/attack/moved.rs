@@ -26,10 +26,8 @@ async fn after_moves_and_a_purge_no_disk_has_ciphertext_of_an_erased_key() {
     cluster.add_node().await;
     cluster.add_node().await;
     let client = cluster.client(TENANT).await;
-    let (anna, bert) = (
-        create_chat(&client, "anna").await,
-        create_chat(&client, "bert").await,
-    );
+    let anna = create_chat(&client, "anna").await;
+    let bert = create_chat(&client, "bert").await;
     let before = Copies::of(&mut cluster).await;
     let erased = Needles::new(&envelopes(&before.file("1"), 1, ConversationId(kid(&anna).0)));
     assert!(erased.find_below(&before.file("1")).0.len() as u64 >= MESSAGES);

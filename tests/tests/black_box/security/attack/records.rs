@@ -65,7 +65,8 @@ pub(super) async fn assert_erasure_and_withdrawal_hold(cluster: &mut Cluster) {
 
 /// The conversation outlives the withdrawal, so only the purpose key protects the withdrawn message.
 async fn write_for_two_purposes(cluster: &Cluster) {
-    let (client, hugo) = (cluster.client(TENANT).await, visitor("hugo"));
+    let client = cluster.client(TENANT).await;
+    let hugo = visitor("hugo");
     consent(&client, &hugo.subject, KEPT[1].to_owned()).await;
     let mut request = input::support("hugo", hugo.clone(), PURPOSE);
     request.purposes.push(OFFERS.into());

@@ -152,10 +152,8 @@ pub(super) async fn connect_as_attacker(to: &Address) -> io::Result<TcpStream> {
 impl Caller {
     /// Opens a bare TLS connection from the attacker's address.
     pub(super) async fn raw(&self, to: &Address) -> io::Result<TlsStream<TcpStream>> {
-        let (tcp, name) = (
-            connect_as_attacker(to).await?,
-            ServerName::try_from("localhost").unwrap(),
-        );
+        let tcp = connect_as_attacker(to).await?;
+        let name = ServerName::try_from("localhost").unwrap();
         tls(&to.ca, self.identity.as_ref(), b"h2")
             .connect(name, tcp)
             .await
@@ -178,7 +176,8 @@ impl Caller {
         let tls = tls(&to.ca, self.identity.as_ref(), protocol);
         let address = to.endpoint.trim_start_matches("https://").to_owned();
         let connector = tower::service_fn(move |_: Uri| {
-            let (tls, address) = (tls.clone(), address.clone());
+            let tls = tls.clone();
+            let address = address.clone();
             async move {
                 let tcp = TcpStream::connect(address).await?;
                 let name = ServerName::try_from("localhost").unwrap();

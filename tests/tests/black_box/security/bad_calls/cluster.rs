@@ -264,7 +264,8 @@ fn times(rows: &mut Rows) {
 
 pub(super) fn changes(world: &World) -> Vec<Row> {
     let mut rows = Rows::of(world.certified("operator"));
-    let (good, with) = (node(world), |path: &str| named(world, path));
+    let good = node(world);
+    let with = |path: &str| named(world, path);
     let half = good.certificate[..good.certificate.len() / 2].to_owned();
     #[rustfmt::skip]
     let calls = [

@@ -118,10 +118,8 @@ impl Target<'_> {
     /// Asserts that callers with invalid or insufficient credentials get the expected error, each on a new
     /// connection.
     async fn assert_rejects_bad_credentials(&self, node: &Address) {
-        let (unauthenticated, people) = (
-            identity::unauthenticated(self.world),
-            identity::people(self.world),
-        );
+        let unauthenticated = identity::unauthenticated(self.world);
+        let people = identity::people(self.world);
         for row in unauthenticated.iter().chain(&people) {
             assert_eq!(row.mismatch(node).await, None);
         }

@@ -113,7 +113,8 @@ pub(super) async fn over_quota(world: &World) {
         message: Some(message(&world.open, "anna", 94)),
     };
     let calls = (0..1_000).map(|_| {
-        let (mut client, call) = (client.clone(), call.clone());
+        let mut client = client.clone();
+        let call = call.clone();
         async move { client.append_message(call).await.map(|_| ()) }
     });
     let refused: Vec<Status> = futures::stream::iter(calls)

@@ -38,7 +38,8 @@ pub(super) struct State(BTreeMap<String, Vec<u8>>);
 
 impl State {
     pub(super) async fn read(world: &World) -> Self {
-        let (platform, operator) = (world.certified("platform"), world.certified("operator"));
+        let platform = world.certified("platform");
+        let operator = world.certified("operator");
         let mut state = Self(BTreeMap::new());
         for (node, address) in world.addresses.iter().enumerate() {
             let view = View {
@@ -80,7 +81,8 @@ impl State {
 
 /// Returns a node's transparency log without the batches of audit events, which record the bad calls.
 async fn entries_of_log(cluster: &Cluster, node: u64) -> Vec<u8> {
-    let (size, mut kept) = (head_of_log(cluster, node).await[1].parse().unwrap(), Vec::new());
+    let size = head_of_log(cluster, node).await[1].parse().unwrap();
+    let mut kept = Vec::new();
     for tile in tiles_between(0, size).filter(|tile| tile.kind() == TileKind::Entries) {
         let (_, bundle) = cluster.admin_get(node, &format!("/log/{tile}")).await;
         let entries = decode_entries(&tile, &bundle).unwrap().into_iter();

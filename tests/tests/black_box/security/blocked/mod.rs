@@ -156,7 +156,8 @@ async fn call_in_every_state(protocol: Protocol) {
 
 /// Calls every method in one state, in a tenant of its own, and describes what is wrong.
 async fn call_all(node: &Node, state: State) -> Vec<String> {
-    let (mut failures, mut unchanged) = (Vec::new(), None);
+    let mut failures = Vec::new();
+    let mut unchanged = None;
     for (number, method) in node.methods().iter().enumerate() {
         let person = match unchanged.take() {
             Some(person) if !Person::needs_more(method) => person,

@@ -208,7 +208,8 @@ impl<'a> Person<'a> {
 
     /// Calls a method as a platform, or as a DPO if it needs that role.
     pub(super) async fn attempt(&self, method: &str, fields: Overrides<'_>) -> Response {
-        let (method, tenant) = (self.node.method(method), self.state.tenant());
+        let method = self.node.method(method);
+        let tenant = self.state.tenant();
         let call = async |role| {
             let credential = Credential::new(&tenant, role, "setup");
             self.node

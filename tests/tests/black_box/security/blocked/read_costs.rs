@@ -94,7 +94,8 @@ impl World {
 
     /// Adds people with a consent, a held conversation, a message, an attribute and entries in the ledger.
     async fn add_people(&mut self, count: usize) {
-        let (numbers, staff) = (self.numbers(count), || Fill::text("staff"));
+        let numbers = self.numbers(count);
+        let staff = || Fill::text("staff");
         for state in [State::Unblocked, State::Outsider] {
             let first = Person::without_data(&self.node, state, 0);
             first.run("PutProcessingPolicy", &[]).await;
@@ -149,7 +150,8 @@ impl World {
 
     /// Returns what a call about a new person reads, unless a DPO may not make it.
     async fn rows_of_call(&mut self, method: &MethodDescriptor) -> Option<u64> {
-        let (number, state) = (self.numbers(1).start, State::Unblocked);
+        let number = self.numbers(1).start;
+        let state = State::Unblocked;
         let dpo = Credential::new(&state.tenant(), "dpo", "officer");
         let call = async |person| Box::pin(self.node.call(person, method, (&dpo, Form::Full), false)).await;
         let unknown = Person::without_data(&self.node, state, 2 * number);
@@ -194,7 +196,8 @@ impl World {
 #[tokio::test(flavor = "multi_thread")]
 async fn ten_times_the_data_makes_no_job_and_no_dpo_call_read_more_rows() {
     let dir = tempfile::tempdir().unwrap();
-    let (failpoints, socket) = (dir.path().to_owned(), dir.path().join("read-rows"));
+    let failpoints = dir.path().to_owned();
+    let socket = dir.path().join("read-rows");
     let setup = Setup {
         eunoed: instrumented::eunoed(),
         environment: vec![
@@ -222,7 +225,8 @@ async fn ten_times_the_data_makes_no_job_and_no_dpo_call_read_more_rows() {
     let jobs = world.rows_of_jobs().await;
 
     world.add_people(9 * PEOPLE).await;
-    let (mut later, mut failures) = (world.rows_of_jobs().await, Vec::new());
+    let mut later = world.rows_of_jobs().await;
+    let mut failures = Vec::new();
     let has_grown = |(job, after): &(&String, &u64)| {
         !is_bounded(jobs.get(*job).copied().unwrap_or_default(), **after) && !may_grow(job)
     };

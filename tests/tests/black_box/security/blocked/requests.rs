@@ -105,7 +105,8 @@ impl Request<'_> {
         {
             return fill.clone();
         }
-        let (person, now) = (self.person, self.now());
+        let person = self.person;
+        let now = self.now();
         match (self.method, parent, field) {
             ("CreateConversation" | "StartConversation", _, "request_id") => {
                 Fill::Text(person.canary(Canary::Reference))

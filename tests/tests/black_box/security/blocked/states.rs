@@ -67,7 +67,8 @@ impl State {
 
     /// The credentials that must get nothing.
     pub(super) fn credentials(self, person: &Person<'_>) -> Vec<Credential> {
-        let (name, agent) = (person.canary(Canary::Name), person.agent());
+        let name = person.canary(Canary::Name);
+        let agent = person.agent();
         let of = |role, name: &str| Credential {
             country: if self == Self::Abroad { "us" } else { "de" },
             ..Credential::new(&self.tenant(), role, name)

@@ -116,7 +116,8 @@ async fn receipts_of_a_person_a_conversation_and_a_tenant_outlive_the_cluster() 
         (ErrorCode::FailedPrecondition, "NOT_DESTROYED")
     );
 
-    let (ticket, nonce) = (files.file("anna.ticket"), files.file("anna.nonce"));
+    let ticket = files.file("anna.ticket");
+    let nonce = files.file("anna.nonce");
     let erase_anna = [
         "--tenant",
         TENANT,
@@ -383,7 +384,8 @@ async fn p5_no_file_links_to_an_erased_person_and_p7_ticket_is_not_reissued() {
     cluster.cli(&["audit", "fetch", path(log.path())]).await;
     cluster.stop().await;
     let decoded = |field: &str| STANDARD.decode(ticket[field].as_str().unwrap()).unwrap();
-    let (kid, blind) = (decoded("kid"), decoded("blind"));
+    let kid = decoded("kid");
+    let blind = decoded("blind");
     assert_eq!((kid.len(), blind.len()), (16, 32));
     // The key's random id is not in the transparency log in any encoding. The blind, which would open its
     // commitment, is in no file.

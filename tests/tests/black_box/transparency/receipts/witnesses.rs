@@ -54,7 +54,8 @@ async fn receipt_is_issued_once_the_required_witness_has_cosigned() {
     let dir = dir.path().join("witness");
     let mut witness = Witness::start(&dir, "127.0.0.1:0", &[OTHER_LOG]).await;
     witness.process.kill().await.unwrap();
-    let (key, address) = (&witness.key, &witness.address);
+    let key = &witness.key;
+    let address = &witness.address;
     let cluster = Cluster::start_with(Setup {
         arguments: URGENT_REKEYS_ONLY,
         tables: format!("[[audit.witnesses]]\nkey = \"{key}\"\nurl = \"http://{address}\"\n"),
@@ -134,7 +135,8 @@ async fn a_witness_reveals_a_rolled_back_cluster() {
     let dir = dir.path().join("witness");
     let mut first = Witness::start(&dir, "127.0.0.1:0", &[OTHER_LOG]).await;
     first.process.kill().await.unwrap();
-    let (key, address) = (&first.key, &first.address);
+    let key = &first.key;
+    let address = &first.address;
     let mut cluster = Cluster::start_with(Setup {
         nodes: 1,
         tables: format!("[[audit.witnesses]]\nkey = \"{key}\"\nurl = \"http://{address}\"\n"),

@@ -26,7 +26,8 @@ fn a_tenants_export_carries_or_counts_every_kind_of_value() {
         shop.run(&format!("subject accesses {PERSON}")).await;
         fs::create_dir(cluster.dir().join("out")).unwrap();
         let result = shop.run("export -o out/all.jsonl").await;
-        let (dump, left_out) = (Dump::read(&cluster.dir().join("out")), &result["left_out"]);
+        let dump = Dump::read(&cluster.dir().join("out"));
+        let left_out = &result["left_out"];
         let moves = |value: Value| matches!(value.duties().moves, Duty::By(_));
         assert_eq!(all(|it| dump.has(it)), all(moves));
         let is_counted = |it: Value| left_out["values"][it.name()].as_u64() > Some(0);
@@ -112,10 +113,8 @@ fn an_import_warns_of_links_and_details_that_the_target_does_not_permit() {
         shop.assert_refused("subject show customer", "NOT_FOUND").await;
 
         let earlier = serde_json::json!({"id": "u", "visitor": "anna", "turns": []});
-        let (file, erased) = (
-            shop.write("u.jsonl", &format!("{earlier}\n{line}")),
-            shop.write("erased.txt", "customer"),
-        );
+        let file = shop.write("u.jsonl", &format!("{earlier}\n{line}"));
+        let erased = shop.write("erased.txt", "customer");
         assert_eq!(
             shop.run(&format!("import {file} --erased {erased}")).await["erased"],
             2

@@ -38,7 +38,8 @@ pub(crate) async fn run(global: &Global, command: RecipientCommand) -> Result<()
 async fn pull(global: &Global, arguments: PullArgs) -> Result<(), Failure> {
     let outbox = Outbox::connect(global, &arguments.recipient).await?;
     let mut left = arguments.limit.unwrap_or(usize::MAX);
-    let (mut token, mut has_warned) = (String::new(), false);
+    let mut token = String::new();
+    let mut has_warned = false;
     while left > 0 {
         let page = outbox.pull(&token, left).await?;
         if page.transfer_blocked && !has_warned {
@@ -127,7 +128,8 @@ async fn write_back(global: &Global, arguments: WriteBackArgs) -> Result<(), Fai
 }
 
 async fn waive(global: &Global, arguments: WaiveArgs) -> Result<(), Failure> {
-    let (recipient, erasure) = (arguments.recipient, arguments.erasure);
+    let recipient = arguments.recipient;
+    let erasure = arguments.erasure;
     let ground = WaiverGround::from(arguments.ground);
     let client = tenant_client_as(global, Role::Dpo).await?;
     let request = WaiveNotificationRequest {

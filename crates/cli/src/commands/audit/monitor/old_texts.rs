@@ -135,7 +135,9 @@ mod tests {
     #[test]
     fn the_texts_are_those_that_were_stored() {
         let error = AttestationError::FormerLife;
-        let (life, size, seen) = (2, 5, 7);
+        let life = 2;
+        let size = 5;
+        let seen = 7;
         for (problem, text) in [
             (
                 Problem::Forged { node: 2, error },

@@ -22,7 +22,8 @@ pub(super) fn add(dir: &Path, checkpoints: &[SignedCheckpoint]) -> Result<(), Fa
         return Ok(());
     }
     for signed in checkpoints {
-        let (size, root) = (signed.checkpoint().size(), signed.checkpoint().root());
+        let size = signed.checkpoint().size();
+        let root = signed.checkpoint().root();
         let path = dir.join(format!("{size}-{}", hex(&root[..8])));
         if !path.exists() {
             files::write(&path, &signed.to_string(), Access::Public)?;

@@ -111,7 +111,9 @@ impl MonitorState {
     /// from now on, even if it is inconsistent with earlier ones.
     pub(super) fn record_checkpoint(&mut self, signed: &SignedCheckpoint) -> Result<(), Failure> {
         let checkpoint = signed.checkpoint();
-        let (origin, size, root) = (checkpoint.origin(), checkpoint.size(), *checkpoint.root());
+        let origin = checkpoint.origin();
+        let size = checkpoint.size();
+        let root = *checkpoint.root();
         let same_size = self
             .trees
             .iter()
@@ -125,7 +127,8 @@ impl MonitorState {
         }
         if !same_size.is_empty() {
             // Two root hashes for one size prove a fork without any entries.
-            let (index, problem) = (size.saturating_sub(1), Problem::Forked { size });
+            let index = size.saturating_sub(1);
+            let problem = Problem::Forked { size };
             let mut new_alarms = NewAlarms::default();
             self.collect_new_alarms(&[Alarm { index, problem }], || root, &mut new_alarms);
             self.record_alarms(new_alarms);

@@ -183,7 +183,9 @@ pub(super) fn line_at(text: &str, offset: usize) -> usize {
 /// omits has the line of its table.
 pub(super) fn locate(text: &str, field: &str) -> Option<(usize, String)> {
     let document = DeTable::parse(text).ok()?;
-    let (mut table, mut offset, mut keys) = (Some(document.get_ref()), 0, Vec::new());
+    let mut table = Some(document.get_ref());
+    let mut offset = 0;
+    let mut keys = Vec::new();
     for segment in field.strip_prefix("policy.")?.split('.') {
         let (name, index) = match segment.split_once('[') {
             Some((name, index)) => (name, index.trim_end_matches(']').parse::<usize>().ok()),

@@ -46,7 +46,8 @@ fn print(
     decision: Option<PurposeDecision>,
     cleanup: Option<Cleanup>,
 ) -> Result<(), Failure> {
-    let (decision, cleanup) = (decision.unwrap_or_default(), cleanup.unwrap_or_default());
+    let decision = decision.unwrap_or_default();
+    let cleanup = cleanup.unwrap_or_default();
     output::result(global.output, &ending_json(&decision, &cleanup).into(), || {
         ending_text(&decision, &cleanup)
     })

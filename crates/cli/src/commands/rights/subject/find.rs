@@ -12,15 +12,14 @@ use eunoe_views::queries::find_page;
 /// Prints one line for each person who matches.
 pub(super) async fn run(global: &Global, query: String, in_messages: bool) -> Result<(), Failure> {
     let client = tenant_client_as(global, Role::Dpo).await?;
-    let (mut request, mut found) = (
-        FindSubjectsRequest {
-            query,
-            in_messages,
-            ..Default::default()
-        },
-        Vec::new(),
-    );
-    let (spinner, mut compared) = (output::spinner(), 0);
+    let mut request = FindSubjectsRequest {
+        query,
+        in_messages,
+        ..Default::default()
+    };
+    let mut found = Vec::new();
+    let spinner = output::spinner();
+    let mut compared = 0;
     let waiting = loop {
         let page = find_page(&client, request.clone(), &mut found).await?;
         if page.next_page_token.is_empty() {
@@ -64,7 +63,9 @@ fn text(person: &FoundSubject) -> String {
     let mut reasons = Vec::from_iter(person.by_reference.then(|| "reference".to_owned()));
     reasons.extend(person.attributes.iter().map(|name| format!("attribute {name}")));
     reasons.extend(person.last_time.map(|last| {
-        let (own, staff, last) = (person.own_messages, person.staff_messages, time_text(Some(&last)));
+        let own = person.own_messages;
+        let staff = person.staff_messages;
+        let last = time_text(Some(&last));
         format!("messages: {own} of their own, {staff} by staff, the last at {last}")
     }));
     let count = person.conversations;

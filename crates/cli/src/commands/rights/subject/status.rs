@@ -28,7 +28,8 @@ pub(super) async fn show(global: &Global, subject: String) -> Result<(), Failure
         ..Default::default()
     };
     let status = client.get_subject(request).await?.status.unwrap_or_default();
-    let (mut json, mut text) = (status_json(&status), status_text(&status));
+    let mut json = status_json(&status);
+    let mut text = status_text(&status);
     // The status needs only the control group and any cluster version, so it is printed in any case.
     let describe = client.describe_subject(DescribeSubjectRequest {
         subject,

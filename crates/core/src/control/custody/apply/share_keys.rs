@@ -29,7 +29,8 @@ pub(crate) fn record(txn: &mut Txn<'_>, new: &ShareKeys) -> Result<Answer, Fault
     let Some(root) = pending_root(txn, &now)?.filter(|_| now.preparing() == Some(new.root)) else {
         return Ok(Err(Rejection::WrongAttempt));
     };
-    let (epoch, attempt) = (new.root.0, new.root.1.into());
+    let epoch = new.root.0;
+    let attempt = new.root.1.into();
     match share_keys(txn, epoch, attempt)? {
         // A retry after a lost reply.
         Some(known) if known == *new => return Ok(Ok(Reply::Done)),

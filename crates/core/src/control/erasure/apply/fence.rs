@@ -154,7 +154,8 @@ fn fence_target(
     (request, rule): (&RequestErasure, Option<u64>),
     row: &mut ErasureRow,
 ) -> Result<(), Fault> {
-    let (id, target) = (&request.id, row.target);
+    let id = &request.id;
+    let target = row.target;
     row.state = ErasureState::Fenced;
     row.fenced = (request.time, at.index);
     overlap::inherit(txn, request, row)?;

@@ -19,7 +19,8 @@ pub(super) fn record_progress(txn: &mut Txn<'_>, epoch: u64, pages: &[(u8, u32)]
     let Some(mut row) = txn.decoded(&FullRekeyRow::key(), FullRekeyRow::decode)? else {
         return Ok(());
     };
-    let (per_tree, new) = (pages_per_tree(txn)?, BTreeSet::from_iter(pages));
+    let per_tree = pages_per_tree(txn)?;
+    let new = BTreeSet::from_iter(pages);
     let done = pages_from(row.done, per_tree).take_while(|page| new.contains(page));
     row.done += done.count() as u32;
     if pages_from(row.done, per_tree).next().is_some() {
@@ -28,10 +29,8 @@ pub(super) fn record_progress(txn: &mut Txn<'_>, epoch: u64, pages: &[(u8, u32)]
     }
     txn.delete(FullRekeyRow::key());
     for (key, holder) in txn.scan_prefix(&[table::HOLDER], None, 10 * limits::HOLDERS_MAX)? {
-        let (node, unattested_before) = (
-            HolderRow::node_of(&key)?,
-            HolderRow::decode(&holder)?.unattested_before,
-        );
+        let node = HolderRow::node_of(&key)?;
+        let unattested_before = HolderRow::decode(&holder)?.unattested_before;
         // The node received no root of the epochs in which the pages got their new keys.
         if (1..=row.since + 1).contains(&unattested_before) && !txn.contains(&safe_from_key(node))? {
             txn.put(safe_from_key(node), epoch.to_be_bytes().to_vec());

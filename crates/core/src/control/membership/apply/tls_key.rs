@@ -36,7 +36,8 @@ pub(crate) fn apply(txn: &mut Txn<'_>, command: &KeyCommand) -> Result<Answer, F
 fn announce(txn: &mut Txn<'_>, row: &NodeRow, change: &KeyChange) -> Result<Answer, Fault> {
     // The leaf has the time at which the approvals were counted, so that a verifier counts the same ones.
     let time = change.time.max(newest_time(txn)?);
-    let (approvers, claims) = (all_approvers(txn)?, (&change.spki_sha256, &*row.site));
+    let approvers = all_approvers(txn)?;
+    let claims = (&change.spki_sha256, &*row.site);
     if !consume_majority(txn, &approvers, row.id, claims, time)? {
         return Ok(Err(Rejection::NotApproved));
     }

@@ -34,10 +34,8 @@ pub(crate) fn declare(txn: &mut Txn<'_>, request: &Declare) -> Result<Answer, Fa
     if !is_admitted(txn, request.node)? {
         return Ok(Err(Rejection::NoSuchNode));
     }
-    let (key, claims) = (
-        table::key(table::CLAIMS, &[&request.node.0.to_be_bytes()]),
-        request.claims().concat(),
-    );
+    let key = table::key(table::CLAIMS, &[&request.node.0.to_be_bytes()]);
+    let claims = request.claims().concat();
     if txn.get(&key)?.as_ref() == Some(&claims) {
         return Ok(Ok(Reply::Done));
     }
@@ -59,7 +57,8 @@ pub(crate) fn summarise(txn: &mut Txn<'_>, time: TimeMs) -> Result<Answer, Fault
         return Ok(Err(Rejection::NoGenesis));
     }
     let mut row = residency_row(txn)?;
-    let (size, measured) = (row.tree.size(), latency::attestation_indexes(txn)?);
+    let size = row.tree.size();
+    let measured = latency::attestation_indexes(txn)?;
     let is_current = |summary: &Summary| {
         // A summary that a wrong clock dated far in the future is treated like an old one.
         let is_recent = time.0.abs_diff(summary.time.0) < SUMMARY_MS;

@@ -18,7 +18,8 @@ pub(crate) fn record_site(txn: &mut Txn<'_>, new: &RecordSite) -> Result<Answer,
     if let Err(rejection) = check_site(txn, &new.site, new.time)? {
         return Ok(Err(rejection));
     }
-    let (key, claims) = (site_key(&new.site), new.claims());
+    let key = site_key(&new.site);
+    let claims = new.claims();
     if txn.get(&key)?.as_ref() == Some(&claims) {
         return Ok(Ok(Reply::Done));
     }

@@ -69,7 +69,8 @@ pub(super) fn awaits_fence(txn: &Txn<'_>, kid: Kid) -> Result<bool, Fault> {
     if !Capability::HoldsAwaitFences.is_enabled(txn)? {
         return Ok(false);
     }
-    let (mut next, mut seen) = (vec![kid], BTreeSet::new());
+    let mut next = vec![kid];
+    let mut seen = BTreeSet::new();
     while let Some(kid) = next.pop() {
         let Some(key) = key_state(txn, &kid)?.filter(|_| seen.insert(kid)) else {
             continue;

@@ -41,10 +41,8 @@ fn holders_are_distinct_and_sorted_with_a_majority_threshold() {
             holders: holders.iter().map(|node| NodeId(*node)).collect(),
             threshold: *threshold,
         };
-        let (rows, answer) = (
-            group.rows.clone(),
-            group.start_rekey_with(sharing, Vec::new(), Vec::new()),
-        );
+        let rows = group.rows.clone();
+        let answer = group.start_rekey_with(sharing, Vec::new(), Vec::new());
         assert_eq!(
             (answer, &group.rows),
             (bad(), &rows),

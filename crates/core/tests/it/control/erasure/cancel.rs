@@ -182,7 +182,8 @@ fn cancellation_during_fencing_reinstates_all_keys() {
 fn later_erasure_takes_over_keys_that_are_being_reinstated() {
     let children = 2 * limits::EXPAND_KEYS_MAX as u32;
     let mut group = Group::with_subjects(children);
-    let (first, second) = (erasure_id(0), erasure_id(1));
+    let first = erasure_id(0);
+    let second = erasure_id(1);
     group.propose(&request(first, TENANT, 1, false));
     finish(&mut group);
     group.cancel(first);
@@ -215,7 +216,8 @@ fn later_erasure_takes_over_keys_that_are_being_reinstated() {
 #[test]
 fn cancellation_aborts_an_attempt_but_fails_after_the_switch() {
     let mut group = Group::with_subjects(3);
-    let (one, other) = (erasure_id(0), erasure_id(1));
+    let one = erasure_id(0);
+    let other = erasure_id(1);
     group.propose(&request(one, kid(0), 1, false));
     group.propose(&request(other, kid(1), 1, false));
     group.start_rekey(vec![kid(0), kid(1)], vec![(2, 5)]);
@@ -262,7 +264,8 @@ fn erasure_cannot_be_cancelled_once_a_key_is_erased() {
 fn key_with_its_own_erasure_stays_fenced_when_another_is_cancelled() {
     let mut group = Group::with_subjects(1);
     group.create(kid(7), Some(kid(0)), Vec::new());
-    let (own, person) = (erasure_id(0), erasure_id(1));
+    let own = erasure_id(0);
+    let person = erasure_id(1);
     group.propose(&request(own, kid(7), 1, false));
     group.propose(&request(person, kid(0), 1, false));
     assert_eq!(group.cancel(own), TOO_LATE, "its parent key is being erased");
@@ -367,7 +370,8 @@ fn superseded_erasure_cannot_be_cancelled() {
 fn superseded_erasure_of_two_same_name_keys_cannot_be_cancelled() {
     let mut group = Group::with_subjects(3);
     assert_eq!(group.propose(&Command::RaiseVersion(5)), Reply::Done);
-    let (first, second) = (erasure_id(0), erasure_id(1));
+    let first = erasure_id(0);
+    let second = erasure_id(1);
     group.propose(&request_again(first, kid(0), vec![kid(1)]));
     // Listing a key twice has no further effect.
     let same_name_keys = vec![kid(0), kid(1), kid(0)];
@@ -392,7 +396,8 @@ fn tenant_erasure_can_be_cancelled_despite_a_later_subject_erasure() {
     for child in 0..children {
         group.create(kid(child), Some(TENANT), Vec::new());
     }
-    let (tenant, person) = (erasure_id(0), erasure_id(1));
+    let tenant = erasure_id(0);
+    let person = erasure_id(1);
     group.propose(&request(tenant, TENANT, 1, false));
     let fenced_child = fenced(&group)
         .into_iter()

@@ -181,7 +181,8 @@ fn a_certificate_and_a_token_are_never_two_people() {
 #[test]
 fn second_requester_learns_that_another_erasure_has_the_target() {
     let mut group = Group::with_subjects(1);
-    let (waiting, quick) = (erasure_id(1), erasure_id(2));
+    let waiting = erasure_id(1);
+    let quick = erasure_id(2);
     assert_eq!(
         group.propose(&request(waiting, kid(0), 1, true)),
         erasure_created(waiting)

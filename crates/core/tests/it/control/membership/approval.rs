@@ -47,7 +47,8 @@ fn approve(group: &mut Group, approvers: &[u64], new: u64) {
 }
 
 fn admit(group: &mut Group, new: u64) -> Reply {
-    let (time, node) = (GENESIS_TIME, node(new));
+    let time = GENESIS_TIME;
+    let node = node(new);
     group.propose(&Command::AdmitNode { time, node })
 }
 

@@ -6,7 +6,8 @@ use eunoe_types::{Kid, NodeId, TimeMs};
 use crate::control::group::{BOOT, Group, erasure_id, kid, node, process, request};
 
 fn admit(group: &mut Group, id: u64, as_recovery: bool) -> Reply {
-    let (time, node) = (TimeMs(3), node(id));
+    let time = TimeMs(3);
+    let node = node(id);
     group.propose(&match as_recovery {
         true => Command::AdmitRecovery { time, node },
         false => Command::AdmitNode { time, node },

@@ -67,7 +67,8 @@ fn a_second_graceful_removal_and_an_unknown_node_are_rejected() {
 fn a_request_ends_with_the_removal_or_a_new_admission() {
     for request in [GRACEFUL, LOST] {
         let mut group = removing_both();
-        let (time, node) = (GENESIS_TIME, node(request.node.0));
+        let time = GENESIS_TIME;
+        let node = node(request.node.0);
         assert_eq!(group.propose(&Command::AdmitNode { time, node }), Reply::Done);
         assert_eq!(status(&group, request), (NodeState::Admitted, None));
 

@@ -70,7 +70,8 @@ fn a_repeated_revocation_is_harmless_and_a_concurrent_one_is_rejected() {
 #[test]
 fn a_revoked_key_never_becomes_a_nodes_key() {
     let mut group = group_at(8);
-    let (time, node) = (GENESIS_TIME, node(9));
+    let time = GENESIS_TIME;
+    let node = node(9);
     let status =
         |group: &Group, key: u8| control::tls_key_status(&group.rows, NodeId(2), &[key; 32]).unwrap();
     assert_eq!(status(&group, 9), TlsKeyStatus::New);

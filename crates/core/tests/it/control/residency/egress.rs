@@ -90,7 +90,8 @@ fn transfer_instrument_applies_to_a_country_until_withdrawn() {
 #[test]
 fn reads_are_summarised_by_country_and_rounded_down_to_hundreds() {
     let mut group = Group::with_subjects(0);
-    let (swiss, german) = (Some(country("ch")), Some(country("de")));
+    let swiss = Some(country("ch"));
+    let german = Some(country("de"));
     for command in [
         reads(1, &[(None, 70), (swiss, 60), (german, 99)]),
         reads(2, &[(None, 40), (swiss, 60)]),

@@ -88,7 +88,8 @@ fn summary_covers_exactly_the_residency_entries() {
         assert_eq!(group.propose(&command), Reply::Done);
     }
     summarise(&mut group, 0);
-    let (admitted, keys) = (["node-admitted"; 3], ["node-keys"; 3]);
+    let admitted = ["node-admitted"; 3];
+    let keys = ["node-keys"; 3];
     let later = ["node-claims", "sink", "sink", "node-removed"];
     let all = [&["policy"], &admitted[..], &keys, &later].concat();
     assert_eq!(summarised_types(&group), all);

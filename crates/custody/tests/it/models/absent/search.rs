@@ -20,7 +20,8 @@ struct SearchResult {
 impl SearchResult {
     fn record_progress(&mut self, history: &History) {
         let Some(nodes) = history.settled() else { return };
-        let (view, dealt) = (history.view(), &history.roots[1..]);
+        let view = history.view();
+        let dealt = &history.roots[1..];
         let ever_present = dealt.iter().fold(0, |nodes, root| nodes | root.present);
         if ever_present.count_ones() as usize == nodes.len() / 2 + 1 {
             self.destroyed_while_away = self.destroyed_while_away.max(history.destroyed_before(&nodes));
@@ -39,7 +40,8 @@ impl SearchResult {
 }
 
 fn search(bounds: Bounds, bug: Option<InjectedBug>) -> SearchResult {
-    let (mut pending, mut result) = (vec![History::first(bounds, bug)], SearchResult::default());
+    let mut pending = vec![History::first(bounds, bug)];
+    let mut result = SearchResult::default();
     while let Some(history) = pending.pop() {
         result.logs += 1;
         if let Some((nodes, wrong)) = history.violation() {

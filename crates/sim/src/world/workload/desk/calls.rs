@@ -143,7 +143,8 @@ impl Ticket {
         message: MessageInput,
         kind: ChildKind,
     ) -> ApiResult<ConversationId> {
-        let (tenant, name) = (&names::tenant(TENANT), &ConversationName::Id(self.id));
+        let tenant = &names::tenant(TENANT);
+        let name = &ConversationName::Id(self.id);
         let first = services
             .chat
             .message(tenant, &Caller::PLATFORM, name, &MessageRef::Seq(Seq(1)), PURPOSE);
@@ -160,7 +161,8 @@ impl Ticket {
 
     /// Performs a change, and returns the conversation's id.
     pub(super) async fn change(self, services: &Services, change: Change) -> ApiResult<ConversationId> {
-        let (tenant, name) = (&names::tenant(TENANT), &ConversationName::Id(self.id));
+        let tenant = &names::tenant(TENANT);
+        let name = &ConversationName::Id(self.id);
         let by = &Caller::PLATFORM;
         let target = (tenant, name, PURPOSE);
         let view = match change {
@@ -245,8 +247,10 @@ impl Ticket {
 
     /// Performs a read.
     pub(super) async fn look(self, services: &Services, who: Who, look: Look) -> ApiResult<Seen> {
-        let (tenant, name) = (&names::tenant(TENANT), &ConversationName::Id(self.id));
-        let (caller, mut messages) = (&self.caller(who), Vec::new());
+        let tenant = &names::tenant(TENANT);
+        let name = &ConversationName::Id(self.id);
+        let caller = &self.caller(who);
+        let mut messages = Vec::new();
         let count = match look {
             Look::Messages | Look::Root => {
                 let request = PageRequest {

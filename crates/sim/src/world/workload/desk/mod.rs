@@ -38,7 +38,8 @@ impl Desk {
 impl World {
     /// Starts the clients, if the seed has this workload.
     pub(crate) fn start_desk_clients(&mut self, stop: &Arc<AtomicBool>) {
-        let (caller, nodes) = (self.caller(CLIENTS + 6), self.callable_nodes());
+        let caller = self.caller(CLIENTS + 6);
+        let nodes = self.callable_nodes();
         let start = self.clocks.common_time();
         let Some(desk) = &mut self.desk else { return };
         for number in 0..DESK_CLIENTS {
@@ -53,7 +54,8 @@ impl World {
     /// After all faults are healed, waits until every client has finished. Returns the violations.
     pub(crate) fn await_desk(&mut self) -> Vec<String> {
         let clients = self.desk.take().map(|desk| desk.clients).unwrap_or_default();
-        let (end, mut violations) = (self.now + RECOVER_MAX, Vec::new());
+        let end = self.now + RECOVER_MAX;
+        let mut violations = Vec::new();
         for client in clients {
             if !self.run_until_finished(end.saturating_sub(self.now), &client) {
                 client.abort();

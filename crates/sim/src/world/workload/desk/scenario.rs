@@ -118,7 +118,8 @@ impl Client {
 
     /// An agent is assigned, writes a note between the visitor's messages, and hands over to another.
     async fn hand_over(&mut self) {
-        let (first, second) = (Who::Agent(1), Who::Agent(2));
+        let first = Who::Agent(1);
+        let second = Who::Agent(2);
         if !self.attempt(Change::Assign(first), ATTEMPTS).await {
             return;
         }
@@ -247,7 +248,8 @@ impl Client {
     async fn attempt(&mut self, change: Change, attempts: usize) -> bool {
         for _ in 0..attempts {
             self.workload.sleep(20..300).await;
-            let (node, ticket) = (self.workload.node(), self.ticket);
+            let node = self.workload.node();
+            let ticket = self.ticket;
             let call = self.workload.caller.call_services(node, move |services| {
                 boxed(async move { ticket.change(&services, change).await })
             });
@@ -289,7 +291,8 @@ impl Client {
     }
 
     async fn check_node(&self, node: Node, (who, look): (Who, Look), expected: Expected, event: Event) {
-        let (caller, ticket) = (&self.workload.caller, self.ticket);
+        let caller = &self.workload.caller;
+        let ticket = self.ticket;
         let call = caller.call_services(node, move |services| {
             boxed(async move { ticket.look(&services, who, look).await })
         });

@@ -49,7 +49,8 @@ pub(crate) struct Accesses(JoinHandle<(Workload, Vec<Read>)>);
 
 async fn perform(workload: &mut Workload, case: &Case, act: Act) -> Option<Case> {
     workload.sleep(20..300).await;
-    let (node, mut case) = (workload.node(), case.clone());
+    let node = workload.node();
+    let mut case = case.clone();
     let result = workload.caller.call_services(node, move |services| {
         boxed(async move { case.perform(&services, act).await.map(|_| case) })
     });
@@ -58,7 +59,8 @@ async fn perform(workload: &mut Workload, case: &Case, act: Act) -> Option<Case>
 
 async fn read(workload: &mut Workload, case: &Case, country: Country) -> Option<Read> {
     workload.sleep(10..90).await;
-    let (node, case) = (workload.node(), case.clone());
+    let node = workload.node();
+    let case = case.clone();
     let result = workload.caller.call_services(node, move |services| {
         boxed(async move {
             // A new cluster takes a moment to reach its version.
@@ -67,7 +69,8 @@ async fn read(workload: &mut Workload, case: &Case, country: Country) -> Option<
                 .records_gaps()?
                 .then_some(())
                 .ok_or_else(|| ApiError::internal("too early"))?;
-            let (received, country) = (services.ledger.now(), Some(country));
+            let received = services.ledger.now();
+            let country = Some(country);
             let caller = Caller {
                 country,
                 ..Caller::PLATFORM
@@ -87,7 +90,8 @@ async fn read(workload: &mut Workload, case: &Case, country: Country) -> Option<
 }
 
 async fn run(mut workload: Workload) -> (Workload, Vec<Read>) {
-    let (mut case, mut reads) = (Case::of(PERSON, TimeMs(0)), Vec::new());
+    let mut case = Case::of(PERSON, TimeMs(0));
+    let mut reads = Vec::new();
     let is_running = |workload: &Workload| !workload.stop.load(Ordering::Relaxed);
     for act in [Act::PutPolicy, Act::Create] {
         while is_running(&workload) {

@@ -106,7 +106,8 @@ impl Case {
 
     /// Performs a call, and keeps the id that it returns.
     pub(super) async fn perform(&mut self, services: &Services, act: Act) -> ApiResult<Answer> {
-        let (tenant, subject) = (&names::tenant(TENANT), names::reference(self.person));
+        let tenant = &names::tenant(TENANT);
+        let subject = names::reference(self.person);
         let by = &caller::Caller::PLATFORM;
         match act {
             Act::PutPolicy => {
@@ -289,7 +290,8 @@ impl Case {
             start: PageStart::End,
             size: PAGE,
         };
-        let (chat, purpose) = (ConversationName::Id(self.id()), name(purpose));
+        let chat = ConversationName::Id(self.id());
+        let purpose = name(purpose);
         let page = services
             .chat
             .messages(tenant, by, &chat, &purpose, request)

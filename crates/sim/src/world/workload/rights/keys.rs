@@ -21,7 +21,8 @@ pub(super) fn find(node: &Node, id: ConversationId) -> Option<Keys> {
         .with_view(|view| control::key_state(view, &id.kid()))
         .ok()?
         .ok()??;
-    let (person, mut purposes) = (row.parent?, Vec::<Kid>::new());
+    let person = row.parent?;
+    let mut purposes = Vec::<Kid>::new();
     for group in node
         .raft()
         .groups()

@@ -44,7 +44,8 @@ impl Rights {
 impl World {
     /// Starts one client for each scenario.
     pub(crate) fn start_rights_clients(&mut self, stop: &Arc<AtomicBool>) {
-        let (caller, nodes) = (self.caller(CLIENTS + 5), self.callable_nodes());
+        let caller = self.caller(CLIENTS + 5);
+        let nodes = self.callable_nodes();
         let review = self.clocks.common_time().after_days(REVIEW_DAYS);
         let Some(rights) = &mut self.rights else { return };
         for scenario in Scenario::ALL {
@@ -65,7 +66,8 @@ impl World {
             .take()
             .map(|rights| rights.clients)
             .unwrap_or_default();
-        let (end, mut violations) = (self.now + RECOVER_MAX, Vec::new());
+        let end = self.now + RECOVER_MAX;
+        let mut violations = Vec::new();
         for (scenario, client) in clients {
             if !self.run_until_finished(end.saturating_sub(self.now), &client) {
                 client.abort();

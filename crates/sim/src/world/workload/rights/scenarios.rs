@@ -256,7 +256,8 @@ impl Client {
     /// Returns the conversation's keys, from a node that has the message under the consent if there is one.
     async fn find_keys(&mut self, has_purpose_key: bool) -> Keys {
         loop {
-            let (node, id) = (self.workload.node(), self.case.id());
+            let node = self.workload.node();
+            let id = self.case.id();
             match self.look(node, move |server| keys::find(server, id)).await {
                 Some(keys) if !(has_purpose_key && keys.purposes.is_empty()) => return keys,
                 Some(_) | None => self.workload.sleep(20..300).await,

@@ -123,7 +123,9 @@ fn erasure_request(person: Person, request: Request, hold_s: u32) -> ErasureRequ
 
 impl Call {
     pub(super) async fn perform(self, services: &Services) -> ApiResult<Done> {
-        let (tenant, by, chat) = (&names::tenant(TENANT), &Caller::PLATFORM, &services.chat);
+        let tenant = &names::tenant(TENANT);
+        let by = &Caller::PLATFORM;
+        let chat = &services.chat;
         match self {
             Self::PutRule => {
                 let rule = NewRetention {
@@ -151,11 +153,13 @@ impl Call {
                     parts: parts(author, text),
                     drops_about: true,
                 };
-                let (name, message) = (ConversationName::Id(id), MessageRef::Seq(seq));
+                let name = ConversationName::Id(id);
+                let message = MessageRef::Seq(seq);
                 Box::pin(chat.edit(tenant, by, &name, &message, PURPOSE, &input)).await?;
             }
             Self::Redact(id, seq) => {
-                let (name, message) = (ConversationName::Id(id), MessageRef::Seq(seq));
+                let name = ConversationName::Id(id);
+                let message = MessageRef::Seq(seq);
                 Box::pin(chat.redact(tenant, by, &name, &message, PURPOSE, RedactionReason::Withdrawn))
                     .await?;
             }
@@ -199,7 +203,8 @@ async fn search(
         page_size: size,
         ..Default::default()
     };
-    let (tenant, mut places) = (names::tenant(TENANT), Vec::new());
+    let tenant = names::tenant(TENANT);
+    let mut places = Vec::new();
     loop {
         let name = id.map(ConversationName::Id);
         let page = match Box::pin(services.desk.search(&tenant, &Caller::PLATFORM, name, &request)).await {

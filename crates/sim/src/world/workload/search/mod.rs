@@ -44,7 +44,8 @@ impl Searches {
 impl World {
     /// Starts the client, if the seed has this workload.
     pub(crate) fn start_search_client(&mut self, stop: &Arc<AtomicBool>) {
-        let (caller, nodes) = (self.caller(CLIENTS + 7), self.callable_nodes());
+        let caller = self.caller(CLIENTS + 7);
+        let nodes = self.callable_nodes();
         let Some(search) = &mut self.search else { return };
         let workload = Workload::new(caller, search.seed, nodes.clone(), Arc::clone(stop));
         let client = Client::new(workload, nodes);

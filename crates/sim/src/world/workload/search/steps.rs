@@ -69,7 +69,8 @@ impl Client {
                 break;
             }
             self.step().await;
-            let (node, older) = (self.workload.node(), self.pick(self.last as usize) as u32);
+            let node = self.workload.node();
+            let older = self.pick(self.last as usize) as u32;
             let other = match self.pick(8) {
                 0 => COMMON.to_owned(),
                 1 | 2 => secret(self.person()),
@@ -158,12 +159,11 @@ impl Client {
         let Some(count) = self.chats.get(at).map(|it| it.authors.len()).filter(|it| *it > 0) else {
             return;
         };
-        let (message, text) = (self.pick(count), self.number());
-        let (id, seq, author) = (
-            self.chats[at].id,
-            Seq(message as u64 + 1),
-            self.chats[at].authors[message],
-        );
+        let message = self.pick(count);
+        let text = self.number();
+        let id = self.chats[at].id;
+        let seq = Seq(message as u64 + 1);
+        let author = self.chats[at].authors[message];
         if is_redaction {
             self.attempt(Call::Redact(id, seq)).await;
         } else if self.people.contains(&author) && self.waiting.is_none_or(|it| it.1 != author) {
@@ -174,7 +174,8 @@ impl Client {
     /// Fences a person, or cancels that. Blocks that are built in between lack the person's words.
     async fn wait_or_cancel(&mut self) {
         let Some((id, person)) = self.waiting.take() else {
-            let (person, request) = (self.person(), Request(self.number()));
+            let person = self.person();
+            let request = Request(self.number());
             if let Some(Done::Erasure(id, _)) = self.attempt(Call::Erase(person, request, HOLD_S)).await {
                 self.waiting = Some((id, person));
             }
@@ -190,7 +191,8 @@ impl Client {
 
     /// Erases a person, and checks every node's index as soon as that is DESTROYED.
     async fn erase(&mut self) {
-        let (at, new) = (self.pick(self.people.len()), Person(self.number()));
+        let at = self.pick(self.people.len());
+        let new = Person(self.number());
         if self.waiting.is_some() {
             return;
         }
@@ -263,10 +265,8 @@ impl Client {
     }
 
     async fn compare(&mut self, node: Node, query: String) {
-        let (ids, size) = (
-            Vec::from_iter(self.chats.iter().map(|it| it.id)),
-            1 + self.pick(40) as i32,
-        );
+        let ids = Vec::from_iter(self.chats.iter().map(|it| it.id));
+        let size = 1 + self.pick(40) as i32;
         let own = query.clone();
         let compare = move |services| boxed(async move { calls::compare(&services, &own, &ids, size).await });
         match self.workload.caller.call_services(node, compare).await {

@@ -266,7 +266,8 @@ fn leaving_node_gets_the_root_but_no_new_share_unless_readmitted() {
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(3))), Reply::Done);
     assert_eq!(group.propose(&leave), Reply::Done, "the node is already removed");
     assert_eq!(group.grant(3), refused);
-    let (time, node) = (TimeMs(3), crate::control::group::node(3));
+    let time = TimeMs(3);
+    let node = crate::control::group::node(3);
     assert_eq!(
         group.propose(&Command::AdmitNode { time, node }),
         Reply::Rejected(Rejection::NodeIdUsed)
