@@ -170,7 +170,8 @@ mod tests {
     fn a_split_gives_the_upper_half_to_the_next_id() {
         let map = ShardMap::after(3, [2, 4].map(GroupId)).unwrap();
         let group = |id| {
-            let (id, shards) = (GroupId(id), map.shards(GroupId(id)).unwrap());
+            let id = GroupId(id);
+            let shards = map.shards(id).unwrap();
             (
                 shards.first,
                 shards.last,

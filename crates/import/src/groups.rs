@@ -61,7 +61,8 @@ pub(super) fn read(
     held_bytes_max: usize,
     visit: &mut Visitor<'_>,
 ) -> Result<(), Failure> {
-    let (mut settings, reader) = (settings.clone(), Reader::new(files, format, settings)?);
+    let reader = Reader::new(files, format, settings)?;
+    let mut settings = settings.clone();
     let mut index = Index::of(&reader, &settings)?;
     if settings.calendar.order.is_none()
         && let Some(order) = index.hints.date_order()?

@@ -105,7 +105,8 @@ mod tests {
             (precision, salt) in (1..=32usize, any::<u64>()),
         ) {
             let shape = Shape::of(own.len(), precision);
-            let (mut filter, mut places) = (vec![0; shape.words], own.clone());
+            let mut filter = vec![0; shape.words];
+            let mut places = own.clone();
             shape.fill(&mut filter, &mut places, salt);
             for hash in own.into_iter().chain(others) {
                 prop_assert_eq!(shape.contains(&filter, hash, salt), places.contains(&shape.place(hash, salt)));

@@ -172,8 +172,10 @@ mod tests {
             part in (any::<Index>(), 1..14usize),
             gaps in prop::collection::vec(select(&["", "", "", " "][..]), 1..5),
         ) {
-            let (address, text) = (Address::parse(&regrouped(&text, part, &gaps)), text.concat());
-            let (condition, mut value) = (Condition::of_address(&address), Terms::new());
+            let address = Address::parse(&regrouped(&text, part, &gaps));
+            let text = text.concat();
+            let condition = Condition::of_address(&address);
+            let mut value = Terms::new();
             address::terms_of(&text, |term| value.extend([term.to_vec()]));
             prop_assert!(!address.is(&text) || holds(&condition, &value));
             prop_assert!(!address.is_in(&text) || holds(&condition, &terms_of(&[text])));

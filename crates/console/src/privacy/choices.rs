@@ -80,7 +80,8 @@ fn named<'a>(person: &Person<'_>, described: &'a DescribeSubjectResponse) -> Opt
 }
 
 pub(super) async fn preview(person: &Person<'_>) -> Result<Reply, Problem> {
-    let (l, (_, described)) = (person.l, person.describe().await?);
+    let l = person.l;
+    let (_, described) = person.describe().await?;
     let Some((purpose, choice)) = named(person, &described) else {
         return Ok(person.to_first_page());
     };

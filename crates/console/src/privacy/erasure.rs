@@ -14,7 +14,8 @@ use crate::visit::{TICKET_LIFETIME, Ticket};
 use crate::widgets::card;
 
 pub(super) async fn preview(person: &Person<'_>) -> Result<Reply, Problem> {
-    let (l, (_, described)) = (person.l, person.describe().await?);
+    let l = person.l;
+    let (_, described) = person.describe().await?;
     if !described.has_data {
         return Ok(person.to_first_page());
     }

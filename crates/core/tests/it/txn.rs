@@ -32,7 +32,8 @@ proptest! {
         rows_max in prop_oneof![0usize..6, Just(usize::MAX)],
     ) {
         let view = Rows(stored.clone());
-        let (mut txn, mut model) = (Txn::new(&view), stored);
+        let mut txn = Txn::new(&view);
+        let mut model = stored;
         for (key, change) in writes {
             match change {
                 Some(value) => {

@@ -75,7 +75,8 @@ fn e28_too_few_shares_are_uniform_and_independent_of_the_root() {
 
 #[test]
 fn false_share_is_attributed_and_changes_nothing() {
-    let (dealt, other) = (dealt(3, 2, 1), dealt(3, 2, 2));
+    let other = dealt(3, 2, 2);
+    let dealt = dealt(3, 2, 1);
     let mut rebuilding = Rebuilding::new(dealt.sharing(), dealt.commitments()).expect("commitments");
     let share = |of: &DealtRoot, position: usize| of.share(position).expect("a holder");
     assert_eq!(rebuilding.add(0, share(&other, 0)), Err(ShareError::False));

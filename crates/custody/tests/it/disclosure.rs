@@ -308,7 +308,8 @@ fn e25_an_unchanged_root_is_caught() {
 #[test]
 fn e25_a_fenced_row_that_is_left_in_is_caught() {
     assert!(is_caught(|old, staged, kid| {
-        let (page, name) = (leaf(kid), LeafName::Key(kid));
+        let page = leaf(kid);
+        let name = LeafName::Key(kid);
         let keys = PageKeys::derive(&old.key(page));
         let tag = keys.tag(&name);
         let sealed = control::leaf_row(old.rows, page.tree.tag(), page.index, &tag.0).expect("reads");

@@ -66,12 +66,15 @@ pub(crate) fn root_commit(epoch: u64) -> String {
 }
 
 pub(crate) fn created(c: &[u8; 32], epoch: u64) -> String {
-    let (c, kc) = (base64(c), key_commit(c));
+    let kc = key_commit(c);
+    let c = base64(c);
     format!(r#"{{"c":"{c}","epoch":{epoch},"kc":"{kc}","kind":1,"t":"eunoe/key-created@v1"}}"#)
 }
 
 pub(crate) fn erased(c: &[u8; 32], epoch: u64) -> String {
-    let (c, kc, request) = (base64(c), key_commit(c), base64(&REQUEST));
+    let kc = key_commit(c);
+    let c = base64(c);
+    let request = base64(&REQUEST);
     format!(
         r#"{{"c":"{c}","epoch":{epoch},"fence_index":14,"kc":"{kc}","request":"{request}","t":"eunoe/key-erased@v1"}}"#
     )

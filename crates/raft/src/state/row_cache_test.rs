@@ -127,13 +127,16 @@ proptest! {
     fn every_view_shows_its_own_state(
         steps in prop::collection::vec((0..3_u8, prop::option::of(any::<u8>()), any::<[(bool, usize, u8); 3]>()), 1..24),
     ) {
-        let (cache, stored, views) = (RowCache::default(), Stored::default(), RefCell::new(Vec::new()));
+        let cache = RowCache::default();
+        let stored = Stored::default();
+        let views = RefCell::new(Vec::new());
         let read = |(is_new, view, key): (bool, usize, u8)| {
             let mut views = views.borrow_mut();
             if is_new || views.is_empty() {
                 views.push(cache.for_reader(|| stored.view()));
             }
-            let (view, key) = (&views[view % views.len()], [key % 3]);
+            let view = &views[view % views.len()];
+            let key = [key % 3];
             assert_eq!(view.get(&key).unwrap(), view.view.get(&key).unwrap());
         };
         for (key, value, [before_write, after_write, after]) in steps {

@@ -21,7 +21,8 @@ const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Returns the task with which the control group's leader completes an index. It does not keep the service alive.
 pub(crate) fn run(desk: &Arc<DeskService>) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
-    let (desk, stopping) = (Arc::downgrade(desk), desk.context.stopping.clone());
+    let stopping = desk.context.stopping.clone();
+    let desk = Arc::downgrade(desk);
     let rounds = async move {
         loop {
             tokio::time::sleep(ROUND_INTERVAL).await;

@@ -194,12 +194,10 @@ impl RightsService {
         person: &Deciding,
         purpose: &Purpose,
     ) -> ApiResult<PurposeDecision> {
-        let (
-            Subject {
-                tenant_id, tenant, ..
-            },
-            records,
-        ) = (&person.named, self.context.records());
+        let Subject {
+            tenant_id, tenant, ..
+        } = &person.named;
+        let records = self.context.records();
         let state = match is_based_on_consent(purpose) {
             true => PurposeState::ObjectionUpheld,
             false => PurposeState::Objected,

@@ -275,7 +275,8 @@ fn a_checkpoint_matches_its_reported_position<H: StateHarness>(harness: &mut H) 
             .expect("commit succeeds");
     };
     commit(0);
-    let (copies, done) = (AtomicU32::new(0), |copies: u32| copies == COPIES);
+    let copies = AtomicU32::new(0);
+    let done = |copies: u32| copies == COPIES;
     std::thread::scope(|scope| {
         scope.spawn(|| {
             let last = (1..).find(|at| {

@@ -140,10 +140,8 @@ async fn a_chosen_backup_ends_open_tails_and_its_erasures_are_purged_again() {
     let world = five_nodes().await;
     let cluster = &world.cluster;
     let client = world.client().await;
-    let ((chat, _), (gone, bert)) = (
-        chat_in(&client, 2, "anna").await,
-        chat_in(&client, 2, "bert").await,
-    );
+    let (chat, _) = chat_in(&client, 2, "anna").await;
+    let (gone, bert) = chat_in(&client, 2, "bert").await;
     let set = world.operate(&["backup"]).await["sets"][0]["name"]
         .as_str()
         .unwrap()

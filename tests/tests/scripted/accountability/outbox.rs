@@ -301,6 +301,7 @@ async fn a_former_recipient_is_notified_about_earlier_people(tenant: &Tenant<'_>
         column(&pull(tenant, "mailer --ack").await, "kind"),
         ["WITHDRAWAL"]
     );
-    let (anna, _) = (erase(tenant, "anna").await, erase(tenant, "bert").await);
+    let anna = erase(tenant, "anna").await;
+    erase(tenant, "bert").await;
     assert_eq!(column(&pull(tenant, "mailer").await, "erasure"), [anna]);
 }

@@ -109,7 +109,8 @@ impl Allowance {
             retry: Retry::Never,
             ..kind.exceeded(0)
         })?;
-        let (now, (_, period)) = (Instant::now(), self.sizes[kind as usize]);
+        let now = Instant::now();
+        let (_, period) = self.sizes[kind as usize];
         let full_at = &mut self.full_at.lock().unwrap_or_else(PoisonError::into_inner)[kind as usize];
         let after = now.max(*full_at) + cost;
         let wait = after.saturating_duration_since(now + period);

@@ -216,7 +216,8 @@ async fn each_new_stream_reports_the_conversations_that_still_have_a_subscriptio
 
 #[tokio::test(start_paused = true)]
 async fn subscriptions_read_for_themselves_while_no_stream_opens() {
-    let ((reader, _), followed) = (reader([Peer::Fails; 3]), Followed::default());
+    let (reader, _) = reader([Peer::Fails; 3]);
+    let followed = Followed::default();
     followed.add(CHAT);
     let (woken, mut wakes) = mpsc::unbounded_channel();
     tokio::select! {

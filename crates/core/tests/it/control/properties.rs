@@ -30,7 +30,8 @@ fn confirms_joinable_erasure(rows: &Rows, command: &Command<'_>) -> bool {
 proptest! {
     #[test]
     fn batching_into_transactions_changes_nothing(commands in history(), batch in 1usize..20) {
-        let (mut one_by_one, mut batched) = (Rows::default(), Rows::default());
+        let mut one_by_one = Rows::default();
+        let mut batched = Rows::default();
         let expected = run(&ControlMachine, &mut one_by_one, &encoded(&commands), 1);
         let answers = run(&ControlMachine, &mut batched, &encoded(&commands), batch);
         prop_assert_eq!(answers, expected);

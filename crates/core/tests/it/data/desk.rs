@@ -312,7 +312,8 @@ proptest! {
         start in any::<prop::sample::Index>(),
         per_command in 1usize..9,
     ) {
-        let (mut kept, mut built) = (Rows::default(), Rows::default());
+        let mut kept = Rows::default();
+        let mut built = Rows::default();
         apply(&mut kept, &[Operation::BuildIndex]);
         run(&DataMachine, &mut kept, &commands(&operations), 1);
         let start = start.index(operations.len() + 1);

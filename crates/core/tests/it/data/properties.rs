@@ -26,7 +26,9 @@ proptest! {
         batch in 1usize..20,
         per_command in 1usize..9,
     ) {
-        let (mut one_by_one, mut batched, mut merged) = (Rows::default(), Rows::default(), Rows::default());
+        let mut one_by_one = Rows::default();
+        let mut batched = Rows::default();
+        let mut merged = Rows::default();
         let expected = run(&DataMachine, &mut one_by_one, &commands(&operations), 1);
         let answers = run(&DataMachine, &mut batched, &commands(&operations), batch);
         prop_assert_eq!(&answers, &expected);
@@ -163,7 +165,8 @@ proptest! {
         run(&DataMachine, &mut rows, &commands(&operations[split..]), 5);
         for id in conversations() {
             let Some(head) = data::head(&before, &id).expect("decodes") else { continue };
-            let (mut at, mut found) = (head.revisions, Vec::new());
+            let mut at = head.revisions;
+            let mut found = Vec::new();
             loop {
                 let page = data::revised(&rows, &id, at, rows_max).expect("decodes");
                 let Some((last, _)) = page.last() else { break };

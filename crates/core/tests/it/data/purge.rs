@@ -171,7 +171,9 @@ proptest! {
             .chain([purge(1, head), purge(1, &erased), purge(cut as u64 + 1, tail)])
             .chain(later)
             .collect();
-        let (mut one, mut other, mut merged) = (Rows::default(), Rows::default(), Rows::default());
+        let mut one = Rows::default();
+        let mut other = Rows::default();
+        let mut merged = Rows::default();
         run(&DataMachine, &mut one, &commands(&whole), 1);
         run(&DataMachine, &mut other, &commands(&parts), batch);
         run(&DataMachine, &mut merged, &[command(&whole)], 1);

@@ -17,7 +17,8 @@ proptest! {
         let mut rows = Rows::default();
         run(&DataMachine, &mut rows, &commands(&operations), 5);
         let total = |rows_max| {
-            let (mut total, mut next) = (data::Usage::default(), Some(Vec::new()));
+            let mut total = data::Usage::default();
+            let mut next = Some(Vec::new());
             while let Some(from) = next {
                 let step = data::usage(&rows, &from, rows_max).expect("decodes");
                 step.tenants.into_values().for_each(|usage| total += usage);
@@ -55,7 +56,8 @@ proptest! {
         for id in (1u8..=3).map(|byte| ConversationId([byte; 16])) {
             let Some(head) = data::head(&rows, &id).expect("decodes") else { continue };
             let last = head.last_seq.0;
-            let (mut forward, mut backward) = (Vec::new(), Vec::new());
+            let mut forward = Vec::new();
+            let mut backward = Vec::new();
             while (forward.len() as u64) < last {
                 let from = Seq(forward.len() as u64 + 1);
                 let page = data::messages(&rows, &id, (from, Seq(last)), false, rows_max, 1).expect("decodes");
@@ -88,7 +90,8 @@ proptest! {
             let Some(head) = data::head(&rows, &id).expect("decodes") else { continue };
             let to = head.last_seq.0 + beyond;
             let key = |seq: u64| [&[MESSAGES][..], &id.as_bytes()[..], &seq.to_be_bytes()[..]].concat();
-            let (from, after) = (key(1), key(to + 1));
+            let from = key(1);
+            let after = key(to + 1);
             let range = ScanRange { from: &from, to: &after, backward: true, rows_max, bytes_max };
             let expected = rows.scan(&range).expect("reads").into_iter().map(|(key, _)| key);
             let page = data::messages(&rows, &id, (Seq(1), Seq(to)), true, rows_max, bytes_max).expect("decodes");

@@ -119,7 +119,8 @@ proptest! {
     ) {
         let has_shard = |it: &Operation<'_>| middle > 3 || !matches!(it, Operation::WriteRecords(_));
         let operations = Vec::from_iter(operations.into_iter().filter(has_shard));
-        let ((earlier, later), mut whole) = (operations.split_at(at.index(operations.len() + 1)), Rows::default());
+        let (earlier, later) = operations.split_at(at.index(operations.len() + 1));
+        let mut whole = Rows::default();
         apply(&mut whole, earlier);
         let mut halves = split(whole.clone(), middle);
         for operation in later.chunks(1) {

@@ -72,7 +72,8 @@ proptest! {
         batch in 1usize..20,
     ) {
         let commands = generate::commands(&operations);
-        let (mut one, mut other) = (Rows::default(), Rows::default());
+        let mut one = Rows::default();
+        let mut other = Rows::default();
         run(&DataMachine, &mut one, &commands, 1);
         run(&DataMachine, &mut other, &commands, batch);
         prop_assert_eq!(digest(&one), digest(&other));

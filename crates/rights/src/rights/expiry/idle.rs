@@ -111,7 +111,8 @@ impl RightsService {
     }
 
     async fn close_if_idle(&self, it: Candidate, seq: Seq, now: TimeMs) -> ApiResult<()> {
-        let (groups, Candidate { id, tenant, .. }) = (&self.context.groups, it);
+        let groups = &self.context.groups;
+        let Candidate { id, tenant, .. } = it;
         let version = Version::read(groups, &id).await?;
         let head = groups.of(&id).ask(HeadOf(id)).await?;
         let Some(head) = head.filter(|head| head.last_seq == seq) else {

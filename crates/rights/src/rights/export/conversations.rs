@@ -57,10 +57,8 @@ impl Export {
     async fn send_conversation(&mut self, id: &ConversationId) -> ApiResult<()> {
         let mut rows = self.rights.chat.rows(id).await?;
         let own = Arc::clone(&self.own);
-        let (row, people) = (
-            rows.row.clone(),
-            rows.participants.iter().map(|row| row.kid).collect::<Vec<_>>(),
-        );
+        let row = rows.row.clone();
+        let people = rows.participants.iter().map(|row| row.kid).collect::<Vec<_>>();
         let scope = Scope {
             own: &own,
             profile: row.profile,

@@ -244,7 +244,7 @@ fn only_the_issuers_keys_sign_and_only_with_their_algorithm() {
     }
     // The claims of one token with the signature of another.
     let good = fixture.token(&claims);
-    let mut other = claims.clone();
+    let mut other = claims;
     other["role"] = json!("platform");
     let other = fixture.token(&other);
     let good: Vec<_> = good.split('.').collect();

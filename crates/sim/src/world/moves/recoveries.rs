@@ -115,7 +115,8 @@ impl World {
         let (mut chats, order) = self.place_on_learners()?;
         let erased = chats.remove(0);
         let stop = Arc::new(AtomicBool::new(false));
-        let (group, [survivor, other, _]) = (group_of(&erased), order);
+        let group = group_of(&erased);
+        let [survivor, other, _] = order;
         for (client, chat) in (1..).zip(chats.iter().chain(&chats).chain([&erased])) {
             let workload = Workload::new(
                 self.caller(client),

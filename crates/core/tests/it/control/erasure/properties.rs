@@ -136,7 +136,8 @@ proptest! {
     #[test]
     fn fenced_and_child_indexes_match_key_states(commands in history()) {
         check_each_step(&commands, |_, _, _, after| {
-            let (mut fenced, mut children) = (BTreeSet::new(), BTreeSet::new());
+            let mut fenced = BTreeSet::new();
+            let mut children = BTreeSet::new();
             for (kid, row) in keys(after) {
                 if let KeyState::Fenced { index, .. } = row.state {
                     fenced.insert([&index.to_be_bytes()[..], &kid.0].concat());
@@ -198,7 +199,8 @@ proptest! {
         let mut reach = ExposureModel::default();
         check_each_step(&commands, |before, command, reply, after| {
             reach.observe(before, command, reply);
-            let (mut rekeyed, mut destroyed) = (BTreeSet::new(), BTreeSet::new());
+            let mut rekeyed = BTreeSet::new();
+            let mut destroyed = BTreeSet::new();
             for (id, now) in erasures(after) {
                 let was = control::erasure(before, &id).expect("decodes");
                 let is_justified = |epoch: u64, full: Option<TimeMs>| {
