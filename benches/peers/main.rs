@@ -75,7 +75,7 @@ async fn main() -> Result<(), Failure> {
     }
     record.add(
         "targets",
-        targets::print(&plan, (live.as_ref(), groups), &report, &ratios),
+        targets::print(&plan, live.as_ref(), groups, &report, &ratios),
     )?;
     let Some(mut eunoe) = eunoe else { return Ok(()) };
     let killed = eunoe.survives_kill().await?;

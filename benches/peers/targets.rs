@@ -88,7 +88,8 @@ impl Row {
 #[expect(clippy::print_stdout, reason = "printing the table is the program's purpose")]
 pub(crate) fn print(
     plan: &Plan,
-    (live, groups): (Option<&Comparison>, Option<GroupCosts>),
+    live: Option<&Comparison>,
+    groups: Option<GroupCosts>,
     report: &Report,
     ratios: &Ratios,
 ) -> Value {

@@ -70,7 +70,7 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Option<Compa
         })
         .await;
     }
-    Box::pin(with_competition(plan, record, (&mut cluster, &population), &peer)).await?;
+    Box::pin(with_competition(plan, record, &mut cluster, &population, &peer)).await?;
     // Last, because the inbox's index stays.
     let desk = Box::pin(with_inbox(plan, &mut cluster, &population)).await;
     let systems = [&eunoe, &postgres, &batched, &desk];
@@ -111,7 +111,8 @@ async fn with_inbox(plan: &Plan, cluster: &mut Cluster, population: &Population)
 async fn with_competition(
     plan: &Plan,
     record: &mut Record,
-    (cluster, population): (&mut Cluster, &Population),
+    cluster: &mut Cluster,
+    population: &Population,
     peer: &Postgres,
 ) -> Result<(), Failure> {
     let [mut eunoe, mut postgres] = ["Eunoe", "PostgreSQL"].map(Measured::new);

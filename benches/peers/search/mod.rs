@@ -73,7 +73,7 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<(), Failure>
         .await?;
     drop(store);
 
-    let peer = postgres::measure(&texts, chats, (sought(plan.rounds), sought(SEARCHES))).await?;
+    let peer = postgres::measure(&texts, chats, sought(plan.rounds), sought(SEARCHES)).await?;
     print(&format!(
         "\n| {} messages, ms | Eunoe, scan | Eunoe, index | scan ÷ index (target ≥ 300) | PostgreSQL, scan \
          | PostgreSQL, index |\n|---|--:|--:|--:|--:|--:|",

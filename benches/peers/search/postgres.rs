@@ -21,7 +21,8 @@ pub(super) struct Figures {
 pub(super) async fn measure<Chats: Iterator<Item = usize> + Clone>(
     texts: &Texts,
     chats: usize,
-    (scanned, sought): (Chats, Chats),
+    scanned: Chats,
+    sought: Chats,
 ) -> Result<Figures, Failure> {
     let cluster = Cluster::start("", &[]).await.map_err(|it| it.to_string())?;
     let client = cluster.connect().await.map_err(|it| it.to_string())?;

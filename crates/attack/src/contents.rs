@@ -181,8 +181,8 @@ impl Contents {
                 conversation.numbered.insert(number, set);
             }
         }
-        let all = (Seq(1), Seq(u64::MAX));
-        for (_, row) in data::messages(view, &id, all, false, usize::MAX, usize::MAX)? {
+
+        for (_, row) in data::messages(view, &id, Seq(1), Seq(u64::MAX), false, usize::MAX, usize::MAX)? {
             for attachment in &row.attachments {
                 conversation.add_attachment(view, id, attachment)?;
             }

@@ -3,7 +3,7 @@ use super::*;
 const SLOT: Slot = Slot { epoch: 3, attempt: 4 };
 
 /// Builds a holder's share. Each sub-key repeats the byte that `sub_key` returns.
-fn share((holders, threshold, position): (u8, u8, u8), sub_key: impl Fn(u16) -> u8) -> SecretBytes {
+fn share(holders: u8, threshold: u8, position: u8, sub_key: impl Fn(u16) -> u8) -> SecretBytes {
     let mut bytes = vec![VERSION, SHARE, holders, threshold, position];
     let sets = sets(holders, threshold).expect("a sharing");
     for set in sets.into_iter().filter(|set| set & 1 << position == 0) {
@@ -28,7 +28,7 @@ fn threshold_shares_reconstruct_the_root_and_one_fewer_do_not() {
         let shares = |from: u8, count: u8| -> Vec<SecretBytes> {
             let positions = from..from + count;
             positions
-                .map(|position| share((holders, threshold, position), value))
+                .map(|position| share(holders, threshold, position, value))
                 .collect()
         };
         for from in 0..=holders - threshold {
@@ -42,9 +42,9 @@ fn threshold_shares_reconstruct_the_root_and_one_fewer_do_not() {
 fn a_holder_that_contradicts_the_others_hides_nothing() {
     let honest = |set: u16| set as u8;
     let shares = [
-        share((3, 2, 0), honest),
-        share((3, 2, 1), |set| honest(set) ^ 0x40),
-        share((3, 2, 2), honest),
+        share(3, 2, 0, honest),
+        share(3, 2, 1, |set| honest(set) ^ 0x40),
+        share(3, 2, 2, honest),
     ];
     let root = sets(3, 2)
         .expect("a sharing")
@@ -78,7 +78,7 @@ fn share_with_a_position_beyond_the_holders_is_counted_as_unknown() {
 
 /// A holder's share of an epoch's root, which is shared two of three. The root's bytes are `16 * epoch + 7`.
 fn share_of(epoch: u8, position: u8) -> RootShare {
-    RootShare::decode(&share((3, 2, position), |set| 16 * epoch + set as u8)).expect("a share")
+    RootShare::decode(&share(3, 2, position, |set| 16 * epoch + set as u8)).expect("a share")
 }
 
 fn slot_of(epoch: u8) -> Slot {

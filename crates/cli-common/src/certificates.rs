@@ -148,7 +148,8 @@ impl Signer {
     pub fn sign_node(
         &self,
         key: &impl PublicKeyData,
-        (id, site): (u64, &str),
+        id: u64,
+        site: &str,
         hosts: &[&str],
         validity: Validity,
     ) -> Result<String, Failure> {

@@ -29,7 +29,8 @@ pub fn read_checkpoint(dir: &Path) -> Result<SignedCheckpoint, Failure> {
 /// The signer must be a key of the policy, or a successor of that key according to the entries. Calls `each`
 /// with the index, type and bytes of every entry before the entry is verified.
 pub fn read_log(
-    (dir, policy): (&Path, &Path),
+    dir: &Path,
+    policy: &Path,
     signed: &SignedCheckpoint,
     mut each: impl FnMut(u64, &str, &[u8]) -> Result<(), Failure>,
 ) -> Result<(AuditedLog, Agreement), Failure> {

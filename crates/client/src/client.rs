@@ -221,8 +221,10 @@ impl Client {
         Answer: Future<Output = Result<Response<Reply>, Status>>,
     {
         loop {
-            let route = (state.avoid, hint_key);
-            let backoff = match self.attempt(&state.attempts, route, &request, &rpc).await {
+            let backoff = match self
+                .attempt(&state.attempts, state.avoid, hint_key, &request, &rpc)
+                .await
+            {
                 Ok((reply, _)) => return Ok((reply, state.earlier)),
                 Err((node, error)) => state.backoff_after(node, error, repeat)?,
             };
@@ -234,7 +236,8 @@ impl Client {
     pub(crate) async fn attempt<Request, Reply, Rpc, Answer>(
         &self,
         attempts: &Attempts,
-        (avoid, hint_key): (Option<usize>, Option<HintKey>),
+        avoid: Option<usize>,
+        hint_key: Option<HintKey>,
         request: &Request,
         rpc: &Rpc,
     ) -> Result<(Reply, usize), (Option<usize>, ClientError)>

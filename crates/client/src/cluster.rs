@@ -53,7 +53,7 @@ impl<'a> Cluster<'a> {
             if !is_outdated(&reply) {
                 break;
             }
-            if let Ok((other, _)) = self.client.attempt(&attempts, (None, None), &request, &rpc).await {
+            if let Ok((other, _)) = self.client.attempt(&attempts, None, None, &request, &rpc).await {
                 reply = other;
             }
         }

@@ -47,18 +47,13 @@ pub(crate) fn once() -> Markup {
 }
 
 /// A field for one line. `kind` is its HTML type.
-pub(crate) fn field(label: &str, (name, kind): (&str, &str), value: &str, is_required: bool) -> Markup {
+pub(crate) fn field(label: &str, name: &str, kind: &str, value: &str, is_required: bool) -> Markup {
     html! { label { (label) input type=(kind) name=(name) value=(value) required[is_required]; } }
 }
 
 /// A field for a date and a time in UTC.
 pub(crate) fn time_field(label: &str, name: &str, is_required: bool) -> Markup {
-    field(
-        &format!("{label} (UTC)"),
-        (name, "datetime-local"),
-        "",
-        is_required,
-    )
+    field(&format!("{label} (UTC)"), name, "datetime-local", "", is_required)
 }
 
 /// Returns a time as the value of a field for a date.

@@ -110,7 +110,7 @@ async fn answer(console: Arc<Console>, request: Request) -> Result<Response, Pla
     if let Area::Privacy(token, _) = area {
         visit.form_token = console.form_token(token);
         check_form(&visit, is_post)?;
-        return privacy::answer(visit, (token, path), &request)
+        return privacy::answer(visit, token, path, &request)
             .await
             .map_err(Refusal::response);
     }

@@ -54,7 +54,7 @@ impl RootShare {
         let share = self.encode_own();
         let sender = KeyPair::derive("eunoe v1 deferred share sender", &[to, share.expose(), root]);
         let sender = sender.ok_or(SealError::Cipher)?;
-        let key = sender.agree(to, (&sender.public, to));
+        let key = sender.agree(to, &sender.public, to);
         let sealed = key.ok_or(SealError::Cipher)?;
         let sealed = sealed.seal(root, share.expose(), &mut ZeroNonce)?;
         let position = u8::try_from(self.position()).map_err(|_| SealError::Cipher)?;
@@ -66,7 +66,7 @@ impl RootShare {
         let rest = deferred.0.get(1..).unwrap_or_default();
         let (sender, sealed) = rest.split_first_chunk().ok_or(OpenError::Truncated)?;
         let own = self.share_key().ok_or(OpenError::WrongKey)?;
-        let key = own.agree(sender, (sender, &own.public));
+        let key = own.agree(sender, sender, &own.public);
         let share = key.ok_or(OpenError::WrongKey)?.open(root, sealed)?;
         let share = Self::decode(&share).ok();
         let share = share.filter(|share| Some(share.position()) == deferred.position());
@@ -96,7 +96,8 @@ impl KeyPair {
     fn agree(
         &self,
         other: &[u8; PUBLIC_BYTES],
-        (from, to): (&[u8; PUBLIC_BYTES], &[u8; PUBLIC_BYTES]),
+        from: &[u8; PUBLIC_BYTES],
+        to: &[u8; PUBLIC_BYTES],
     ) -> Option<SealingKey> {
         let key = |shared: &[u8]| Ok(derive("eunoe v1 deferred share", &[shared, from, to]));
         let key = wiped_after(|| agree(&self.private, UnparsedPublicKey::new(&X25519, other), (), key));

@@ -39,7 +39,7 @@ impl HandOver {
         let (other, sealed) = sealed
             .split_first_chunk::<PUBLIC_BYTES>()
             .ok_or(OpenError::Truncated)?;
-        shared_key(self.private, *other, (other, &self.public))
+        shared_key(self.private, *other, other, &self.public)
             .ok_or(OpenError::WrongKey)?
             .open(AAD, sealed)
     }
@@ -47,7 +47,7 @@ impl HandOver {
     /// Seals a secret to the recipient's public key.
     pub fn seal_to(public: &[u8; PUBLIC_BYTES], secret: &SecretBytes) -> Result<Vec<u8>, SealError> {
         let own = Self::generate()?;
-        let key = shared_key(own.private, *public, (&own.public, public)).ok_or(SealError::Cipher)?;
+        let key = shared_key(own.private, *public, &own.public, public).ok_or(SealError::Cipher)?;
         let sealed = key.seal(AAD, secret.expose(), &mut OsEntropy)?;
         Ok([&own.public[..], &sealed].concat())
     }
@@ -63,7 +63,8 @@ impl std::fmt::Debug for HandOver {
 fn shared_key(
     private: EphemeralPrivateKey,
     other: [u8; PUBLIC_BYTES],
-    (from, to): (&[u8; PUBLIC_BYTES], &[u8; PUBLIC_BYTES]),
+    from: &[u8; PUBLIC_BYTES],
+    to: &[u8; PUBLIC_BYTES],
 ) -> Option<SealingKey> {
     let other = UnparsedPublicKey::new(&X25519, other);
     agree_ephemeral(private, other, (), |shared| {

@@ -122,7 +122,8 @@ impl Unsealed {
         &self,
         view: &dyn StateView,
         tenant: &Tenant,
-        (subject, grant): (Kid, &[u8]),
+        subject: Kid,
+        grant: &[u8],
         now: TimeMs,
         entropy: &mut dyn Entropy,
     ) -> Result<Result<PreparedKey, Kid>, KeyringError> {

@@ -158,7 +158,7 @@ impl PlannedPages {
         pages.retain(|page| !self.pages.contains(page));
         let mut bytes = self.bytes;
         for &(tree, index) in &pages {
-            for_each_row(view, (tree, index), |_, sealed| {
+            for_each_row(view, tree, index, |_, sealed| {
                 bytes += sealed.len();
                 Ok::<_, Fault>(())
             })?;
@@ -175,13 +175,14 @@ impl PlannedPages {
 /// Visits the encrypted rows of a leaf page's current generation.
 fn for_each_row<E: From<Fault>>(
     view: &dyn StateView,
-    (tree, index): (u8, u32),
+    tree: u8,
+    index: u32,
     mut visit: impl FnMut(RowTag, &[u8]) -> Result<(), E>,
 ) -> Result<(), E> {
     let generation = control::page_generation(view, tree, index)?;
     let mut after = None;
     loop {
-        let rows = control::leaf_rows(view, (tree, index, generation), after.as_ref(), ROWS)?;
+        let rows = control::leaf_rows(view, tree, index, generation, after.as_ref(), ROWS)?;
         let Some((last, _)) = rows.last() else {
             return Ok(());
         };
@@ -215,8 +216,8 @@ impl EpochBuilder<'_> {
         let old = self.keys.pages().leaf(self.view, page)?;
         let key = self.fresh_key()?;
         let new = PageKeys::derive(&key);
-        for_each_row(self.view, (page.tree.tag(), page.index), |tag, sealed| {
-            self.row(page, (&old, &new), tag, sealed)
+        for_each_row(self.view, page.tree.tag(), page.index, |tag, sealed| {
+            self.row(page, &old, &new, tag, sealed)
         })?;
         self.fresh.insert(page, key);
         Ok(())
@@ -225,7 +226,8 @@ impl EpochBuilder<'_> {
     fn row(
         &mut self,
         page: PageId,
-        (old, new): (&PageKeys, &PageKeys),
+        old: &PageKeys,
+        new: &PageKeys,
         tag: RowTag,
         sealed: &[u8],
     ) -> Result<(), KeyringError> {

@@ -231,8 +231,8 @@ impl EpochVerifier<'_> {
         let mut rows = Rows::new();
         let mut after = None;
         loop {
-            let place = (page.tree.tag(), page.index, generation);
-            let next = control::leaf_rows(self.view, place, after.as_ref(), ROWS)?;
+            let tree = page.tree.tag();
+            let next = control::leaf_rows(self.view, tree, page.index, generation, after.as_ref(), ROWS)?;
             let Some((last, _)) = next.last() else {
                 return Ok(rows);
             };

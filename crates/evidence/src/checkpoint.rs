@@ -216,8 +216,10 @@ pub fn verify_consistency(
         return Err(ConsistencyError::Origin);
     }
     Ok(verify_growth(
-        (older.size, &older.root),
-        (newer.size, &newer.root),
+        older.size,
+        &older.root,
+        newer.size,
+        &newer.root,
         proof,
     )?)
 }
@@ -238,16 +240,18 @@ pub fn prove_consistency<S: HashSource + ?Sized>(
 
 /// Like [`verify_consistency`], for sizes and root hashes.
 pub(crate) fn verify_growth(
-    older: (u64, &Hash),
-    newer: (u64, &Hash),
+    older_size: u64,
+    older_root: &Hash,
+    newer_size: u64,
+    newer_root: &Hash,
     proof: &[Hash],
 ) -> Result<(), VerifyError> {
-    if older.0 > 0 {
-        return eunoe_merkle::verify_consistency(older.0, newer.0, older.1, newer.1, proof);
+    if older_size > 0 {
+        return eunoe_merkle::verify_consistency(older_size, newer_size, older_root, newer_root, proof);
     }
     if !proof.is_empty() {
         Err(VerifyError::Length)
-    } else if *older.1 != empty_root() {
+    } else if *older_root != empty_root() {
         Err(VerifyError::Root)
     } else {
         Ok(())

@@ -57,7 +57,8 @@ struct Held {
 /// Passes each conversation to `visit` when its last fragment has been read.
 pub(super) fn read(
     files: &[Passes],
-    (format, settings): (Format, &Settings),
+    format: Format,
+    settings: &Settings,
     held_bytes_max: usize,
     visit: &mut Visitor<'_>,
 ) -> Result<(), Failure> {
@@ -84,9 +85,11 @@ pub(super) fn read(
                 Ok(chat) => {
                     let extent = index.extents.get_mut(&fingerprint(&chat.external_ref));
                     let extent = extent.ok_or_else(changed)?;
-                    let origin = (origin::of(&digest, extent.first), Some(digest));
+                    let origin = origin::of(&digest, extent.first);
                     let joined = held.add(chat, ordinal, extent);
-                    joined.map(|joined| joined.and_then(|chat| completed(chat, format, &settings, origin)))
+                    joined.map(|joined| {
+                        joined.and_then(|chat| completed(chat, format, &settings, origin, digest))
+                    })
                 }
                 Err(reason) => is_first_pass.then(|| Err(reason.at(fragment.place))),
             };
@@ -190,7 +193,8 @@ fn completed(
     mut chat: Chat,
     format: Format,
     settings: &Settings,
-    origin: ([u8; 32], Option<[u8; 32]>),
+    origin: [u8; 32],
+    file: [u8; 32],
 ) -> Result<Chat, Failure> {
     let mut seen = HashSet::<String>::from_iter(std::mem::take(&mut chat.deleted_keys));
     if chat.is_deleted {
@@ -207,7 +211,8 @@ fn completed(
             .sort_by_key(|turn| (id(&turn.key), turn.key.ends_with("-answer")));
     }
     chat.turns.sort_by_key(|turn| turn.time);
-    (chat.origin, chat.file) = origin;
+    chat.origin = origin;
+    chat.file = Some(file);
     let place = chat.place;
     settle_owner(&mut chat, settings)
         .and_then(|()| chat.complete())

@@ -183,7 +183,7 @@ fn read_files(
         };
         return match format == Format::Whatsapp {
             true => formats::read_whatsapp(selection, media, settings, &mut checked),
-            false => groups::read(&selection.files, (format, settings), HELD_BYTES_MAX, &mut checked),
+            false => groups::read(&selection.files, format, settings, HELD_BYTES_MAX, &mut checked),
         };
     }
     let digests = selection.files.iter().map(|file| FileDigest::of(file, settings));

@@ -154,7 +154,7 @@ impl Issuer {
 
 fn sign(signer: &Signer, key: &impl rcgen::PublicKeyData, holder: &Holder<'_>) -> Result<String, Failure> {
     match *holder {
-        Holder::Node(id, site) => signer.sign_node(key, (id, site), &[SERVER_NAME], NODE_VALIDITY),
+        Holder::Node(id, site) => signer.sign_node(key, id, site, &[SERVER_NAME], NODE_VALIDITY),
         Holder::Client(role, identity) => signer.sign_client(key, role, identity, NODE_VALIDITY),
     }
 }
@@ -247,7 +247,7 @@ mod tests {
                 days_after,
             };
             signer
-                .sign_node(&generate_key().unwrap(), (1, "de/fra/fra1"), &[], validity)
+                .sign_node(&generate_key().unwrap(), 1, "de/fra/fra1", &[], validity)
                 .unwrap()
         };
         let uri = |site| Holder::Node(1, site).uri("realm");

@@ -307,10 +307,8 @@ impl Node {
             .await?;
         // The configuration may name a retired key, which must not reach a group.
         peer_entries::update_directory(shared, &control)?;
-        let replicas = (
-            shared.config.data_groups,
-            self.replicas.start_stored(&control).await?,
-        );
+        let count = shared.config.data_groups;
+        let replicas = self.replicas.start_stored(&control).await?;
         let traffic = shared.traffic.clone();
         let peers = shared.peers.clone();
         let remote = RemoteParts {
@@ -318,7 +316,7 @@ impl Node {
             keyring: Arc::clone(&shared.keyring),
             is_only_route: self.replicas.reads_remotely,
         };
-        let groups = Groups::new(control, replicas, remote, traffic, peers, &self.tasks);
+        let groups = Groups::new(control, count, replicas, remote, traffic, peers, &self.tasks);
         groups.reload_table()?;
         shared.set_groups(Arc::clone(&groups));
         // No notification reached the groups until now.

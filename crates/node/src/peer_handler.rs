@@ -201,7 +201,7 @@ impl PeerHandler for Handler {
         slot: Slot,
         boot_id: BootId,
     ) -> Result<SecretBytes, RefusedGrant> {
-        release::release(&self.shared, from, part, (slot, boot_id)).await
+        release::release(&self.shared, from, part, slot, boot_id).await
     }
 
     async fn install_root(&self, from: NodeId, given: RootMaterial) -> Result<(), RefusedGrant> {

@@ -62,7 +62,7 @@ async fn deliver(endpoint: &Endpoint, tenant: &str, head: &Head) -> Result<(), F
     let id = format!("{}-{}", head.conversation_id, head.head_seq);
     let body = json!({"id": id, "kind": KIND, "tenant": tenant, "conversation": head.conversation_id, "head_seq": head.head_seq});
     for delay in delays(RETRY_MIN, RETRY_MAX) {
-        match endpoint.attempt((&id, KIND), &body).await? {
+        match endpoint.attempt(&id, KIND, &body).await? {
             Attempt::Delivered => break,
             Attempt::Failed(asked) => sleep(asked.unwrap_or_default().max(delay).min(RETRY_MAX)).await,
             Attempt::Gone => return Err(Failure::local("the webhook is gone (HTTP 410); correct --url")),

@@ -46,7 +46,7 @@ impl Endpoint {
     }
 
     /// Posts one webhook, and prints the result.
-    pub(crate) async fn attempt(&self, (id, kind): (&str, &str), body: &Value) -> Result<Attempt, Failure> {
+    pub(crate) async fn attempt(&self, id: &str, kind: &str, body: &Value) -> Result<Attempt, Failure> {
         let answer = self.post(id.to_owned(), body.to_string()).await?;
         let attempt = match answer {
             Answer::Status { code: 200..300, .. } => Attempt::Delivered,

@@ -126,7 +126,7 @@ impl Relay {
         body.insert("recipient".to_owned(), self.outbox.recipient().into());
         match self
             .endpoint
-            .attempt((&notification.id, kind(notification)), &body.into())
+            .attempt(&notification.id, kind(notification), &body.into())
             .await?
         {
             Attempt::Delivered => {

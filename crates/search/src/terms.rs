@@ -135,7 +135,7 @@ mod tests {
     }
 
     /// Takes some adjacent fragments, and replaces the spaces between them.
-    fn regrouped(text: &[&str], (from, count): (Index, usize), gaps: &[&str]) -> String {
+    fn regrouped(text: &[&str], from: Index, count: usize, gaps: &[&str]) -> String {
         let taken = text.iter().skip(from.index(text.len())).take(count);
         let taken = taken.filter(|it| **it != " ").zip(gaps.iter().cycle());
         taken.flat_map(|(fragment, gap)| [*fragment, gap]).collect()
@@ -156,10 +156,11 @@ mod tests {
         #[test]
         fn texts_with_the_words_satisfy_their_condition(
             texts in prop::collection::vec(fragments(WORDS), 1..3),
-            part in (any::<Index>(), 1..9usize),
+            from in any::<Index>(),
+            count in 1..9usize,
             gaps in prop::collection::vec(select(&["", "", " ", "-", "* "][..]), 1..5),
         ) {
-            let query = Words::parse(&regrouped(&texts.concat(), part, &gaps));
+            let query = Words::parse(&regrouped(&texts.concat(), from, count, &gaps));
             let texts = Vec::from_iter(texts.iter().map(|text| text.concat()));
             let matched = query.filter(|it| it.match_all(texts.iter().map(String::as_str), &mut String::new()));
             let condition = matched.and_then(|words| Condition::of_words(&words));
@@ -169,10 +170,11 @@ mod tests {
         #[test]
         fn texts_and_values_with_the_address_satisfy_its_condition(
             text in fragments(ADDRESSES),
-            part in (any::<Index>(), 1..14usize),
+            from in any::<Index>(),
+            count in 1..14usize,
             gaps in prop::collection::vec(select(&["", "", "", " "][..]), 1..5),
         ) {
-            let address = Address::parse(&regrouped(&text, part, &gaps));
+            let address = Address::parse(&regrouped(&text, from, count, &gaps));
             let text = text.concat();
             let condition = Condition::of_address(&address);
             let mut value = Terms::new();

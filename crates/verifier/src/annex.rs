@@ -17,7 +17,8 @@ pub fn parse(bytes: &[u8]) -> Result<Logged<Annex>, Unproved> {
 
 /// Verifies that the saved annex in `file` belongs to the receipt and is in a log that the policy accepts.
 pub(crate) fn verify(
-    (file, saved): (&Path, &[u8]),
+    file: &Path,
+    saved: &[u8],
     receipt: &Receipt,
     policy: &Policy,
 ) -> Result<AnnexReport, Unproved> {

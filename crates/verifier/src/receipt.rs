@@ -51,7 +51,9 @@ impl VerifiedReceipt {
         if checks.require_purged {
             verdict.require_purged().map_err(unproved)?;
         }
-        let annex = checks.annex.map(|file| annex::verify(file, &receipt, policy));
+        let annex = checks
+            .annex
+            .map(|(file, saved)| annex::verify(file, saved, &receipt, policy));
         let annex = annex.transpose()?;
         if checks.require_complete {
             annex::require_complete(annex.as_ref())?;

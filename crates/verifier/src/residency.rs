@@ -75,8 +75,8 @@ fn as_json(origin: &str, residency: &Residency, agreement: &Agreement) -> Value 
         "complete_until_ms": residency.until_ms,
         "until_cosigned": !agreement.cosigners.is_empty(),
         "placement_policy": residency.placement,
-        "nodes": residency.nodes.iter().map(node_json).collect::<Vec<_>>(),
-        "sites": residency.sites.iter().map(site_json).collect::<Vec<_>>(),
+        "nodes": residency.nodes.iter().map(|(id, node)| node_json(id, node)).collect::<Vec<_>>(),
+        "sites": residency.sites.iter().map(|(name, record)| site_json(name, record)).collect::<Vec<_>>(),
         "distances": residency.distances.iter().map(distance_json).collect::<Vec<_>>(),
         "distance_limit_km": residency.distance_limit.map(|(km, _)| km),
         "sinks": sinks,
@@ -88,7 +88,7 @@ fn as_json(origin: &str, residency: &Residency, agreement: &Agreement) -> Value 
     })
 }
 
-fn node_json((id, node): (&u64, &NodeHistory)) -> Value {
+fn node_json(id: &u64, node: &NodeHistory) -> Value {
     let suspension = |one: &Suspended| {
         json!({
             "reason": one.reason,
@@ -153,7 +153,7 @@ fn key_change_text(one: &KeyChange) -> String {
     format!("  new key {key} announced {announced}, {used}; {count} of {of} nodes approved it: {by}")
 }
 
-fn site_json((name, record): (&String, &SiteRecord)) -> Value {
+fn site_json(name: &str, record: &SiteRecord) -> Value {
     json!({
         "site": name,
         "coordinates": record.coordinates.to_string(),
@@ -241,7 +241,7 @@ fn distances_text(residency: &Residency) -> impl Iterator<Item = String> {
     sites.chain(distances)
 }
 
-fn node_text((id, node): (&u64, &NodeHistory)) -> Vec<String> {
+fn node_text(id: &u64, node: &NodeHistory) -> Vec<String> {
     let state = match (node.is_removed, node.is_suspended()) {
         (true, _) => "later removed",
         (false, true) => "SUSPENDED",
@@ -303,7 +303,9 @@ fn as_text(origin: &str, residency: &Residency, agreement: &Agreement) -> String
                 .to_owned(),
         );
     }
-    lines.extend(residency.nodes.iter().flat_map(node_text));
+    for (id, node) in &residency.nodes {
+        lines.extend(node_text(id, node));
+    }
     lines.extend(distances_text(residency));
     if residency.distances.is_empty() {
         lines.push("no distances were measured: that requires two nodes at recorded sites".to_owned());

@@ -235,7 +235,7 @@ impl Filesystem for FuseDisk {
         self.change(move |model| {
             reply_empty(
                 reply,
-                model.rename((parent.0, &name), (newparent.0, &newname), replace),
+                model.rename(parent.0, &name, newparent.0, &newname, replace),
             )
         });
     }

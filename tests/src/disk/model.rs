@@ -176,9 +176,16 @@ impl Model {
         self.unlink(number)
     }
 
-    pub(super) fn rename(&mut self, from: (u64, &OsStr), to: (u64, &OsStr), replace: bool) -> FsResult<()> {
-        let number = self.find(from.0, from.1)?;
-        let replaced = self.dir(to.0)?.live.get(to.1).copied();
+    pub(super) fn rename(
+        &mut self,
+        from_dir: u64,
+        from_name: &OsStr,
+        to_dir: u64,
+        to_name: &OsStr,
+        replace: bool,
+    ) -> FsResult<()> {
+        let number = self.find(from_dir, from_name)?;
+        let replaced = self.dir(to_dir)?.live.get(to_name).copied();
         match replaced {
             Some(_) if !replace => return Err(Errno::EXIST),
             // Both names link to the same file: POSIX requires a no-op.
@@ -186,7 +193,7 @@ impl Model {
             Some(replaced) => self.check_empty(replaced)?,
             None => {}
         }
-        self.name(vec![(from.0, from.1, None), (to.0, to.1, Some(number))])?;
+        self.name(vec![(from_dir, from_name, None), (to_dir, to_name, Some(number))])?;
         replaced.map_or(Ok(()), |replaced| self.unlink(replaced))
     }
 

@@ -67,7 +67,7 @@ fn rename_across_directories_is_atomic() {
         .unwrap();
     model.sync(ROOT).unwrap();
     let moved = |model: &Model| (model.find(ROOT, name("file")), model.find(dir, name("moved")));
-    let rename = |model: &mut Model| model.rename((ROOT, name("file")), (dir, name("moved")), true);
+    let rename = |model: &mut Model| model.rename(ROOT, name("file"), dir, name("moved"), true);
     rename(&mut model).unwrap();
     model.crash(None);
     assert_eq!(moved(&model), (Ok(number), Err(Errno::NOENT)));
@@ -84,9 +84,7 @@ fn crash_undoes_an_unsynced_replacing_rename() {
     let new = model.create(ROOT, name("new"), file(), 0o600).unwrap();
     model.write(new, 0, b"new".to_vec()).unwrap();
     model.sync(new).unwrap();
-    model
-        .rename((ROOT, name("new")), (ROOT, name("file")), true)
-        .unwrap();
+    model.rename(ROOT, name("new"), ROOT, name("file"), true).unwrap();
     assert_eq!(content(&model, "file"), Ok(&b"new"[..]));
     model.crash(None);
     assert_eq!(content(&model, "file"), Ok(&b"before"[..]));

@@ -134,8 +134,16 @@ pub fn envelopes(node_dir: &Path, data_groups: u32, id: ConversationId) -> Vec<V
     let state = states
         .open(id.shard().group(data_groups))
         .expect("open the data group's state");
-    let all = (Seq(1), Seq(u64::MAX));
-    let messages = data::messages(&state.view(), &id, all, false, usize::MAX, usize::MAX);
+
+    let messages = data::messages(
+        &state.view(),
+        &id,
+        Seq(1),
+        Seq(u64::MAX),
+        false,
+        usize::MAX,
+        usize::MAX,
+    );
     let messages = messages.expect("read the messages").into_iter();
     messages
         .flat_map(|(_, message)| message.sections)

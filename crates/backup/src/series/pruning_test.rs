@@ -87,7 +87,7 @@ impl World {
             shared: Some(Shared {
                 upload,
                 finished: created,
-                parts: vec![base.describe(&part, upload, (node, created))],
+                parts: vec![base.describe(&part, upload, node, created)],
             }),
             parts: vec![part],
             splits: Vec::new(),

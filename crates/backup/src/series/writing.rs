@@ -76,7 +76,7 @@ impl Base {
     }
 
     /// Describes a part of which `upload` has the files that this set lacks.
-    pub fn describe(&self, part: &Part, upload: UploadId, (node, saved): (NodeId, TimeMs)) -> SharedPart {
+    pub fn describe(&self, part: &Part, upload: UploadId, node: NodeId, saved: TimeMs) -> SharedPart {
         let origin = |hash| self.stored.get(hash).copied().unwrap_or(upload);
         SharedPart {
             node,
@@ -123,7 +123,8 @@ impl Destination {
     /// Uploads the files of a snapshot whose hashes are not `stored`.
     pub async fn upload_files(
         &self,
-        (kind, upload): (BackupSetKind, UploadId),
+        kind: BackupSetKind,
+        upload: UploadId,
         snapshot: &Snapshot,
         stored: &BTreeSet<[u8; 32]>,
         progress: &(dyn Fn(u64) + Send + Sync),
@@ -144,8 +145,10 @@ impl Destination {
     /// Checks that this destination has the files of a part that an attempt has added.
     pub async fn check_uploaded(
         &self,
-        (kind, upload): (BackupSetKind, UploadId),
-        (part, shared): (&Part, &SharedPart),
+        kind: BackupSetKind,
+        upload: UploadId,
+        part: &Part,
+        shared: &SharedPart,
     ) -> Result<(), BackupError> {
         let files = part.snapshot.files.iter().zip(&shared.origins);
         let added = files.filter(|(_, origin)| **origin == upload);

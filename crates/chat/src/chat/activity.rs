@@ -62,7 +62,8 @@ impl ChatService {
     pub async fn activities(
         &self,
         tenant: &Tenant,
-        (subject, purpose): (&str, &str),
+        subject: &str,
+        purpose: &str,
         hides_notes: bool,
         token: Option<&str>,
     ) -> ApiResult<Vec<Activity>> {
@@ -95,7 +96,8 @@ impl ChatService {
         &self,
         tenant: &TenantId,
         caller: &Caller,
-        (subject, purpose): (&str, &str),
+        subject: &str,
+        purpose: &str,
         size: usize,
         token: Option<&str>,
     ) -> ApiResult<(Vec<ConversationView>, Option<String>)> {
@@ -103,7 +105,7 @@ impl ChatService {
         let hides_notes = matches!(caller.reader()?, Reader::Visitor(_));
         let tenant = self.context.known_tenant(tenant).await?;
         let mut activities = self
-            .activities(&tenant, (subject, purpose), hides_notes, token)
+            .activities(&tenant, subject, purpose, hides_notes, token)
             .await?;
         let mut page = Vec::new();
         let mut bytes = 0;

@@ -296,11 +296,9 @@ impl ChatService {
             erased: self.cipher.is_erased_meanwhile(&encrypted.sections).await?,
             withheld: self.gate.is_withheld_meanwhile(
                 &encrypted.cached,
-                (
-                    encrypted.author.kid,
-                    encrypted.author.kind == ParticipantKind::Visitor,
-                    encrypted.purpose,
-                ),
+                encrypted.author.kid,
+                encrypted.author.kind == ParticipantKind::Visitor,
+                encrypted.purpose,
                 encrypted.sections.iter().map(|section| &section.refs),
             )?,
             redacted: false,

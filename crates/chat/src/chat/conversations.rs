@@ -213,7 +213,7 @@ impl ChatService {
             .await?;
         match self
             .gate
-            .read_if_permitted((tenant, &caller.reader()?), cached, purpose)
+            .read_if_permitted(tenant, &caller.reader()?, cached, purpose)
             .await?
         {
             Some(read) => self.serve_view(tenant.id(), caller, &read).await.map(Some),
@@ -254,7 +254,7 @@ impl ChatService {
             cached.learn_visitor(&self.context.groups).await?;
             let read = self
                 .gate
-                .read_if_permitted((&keys, &reader), Arc::clone(cached), purpose)
+                .read_if_permitted(&keys, &reader, Arc::clone(cached), purpose)
                 .await?;
             // Even without content, the view has the assignee and counts the notes.
             let viewer = self.gate.viewer(&keys, &reader, &cached.id).await?;

@@ -127,21 +127,21 @@ impl ChatService {
             backward: request.backward,
             limit: page_size::limit(request.size),
         };
-        let served = (&read, visit.as_ref());
+
         let listed = match request.view {
             Some(view) if Box::pin(self.needs_view(view)).await? => {
-                Box::pin(self.list_view(served, query, view)).await?
+                Box::pin(self.list_view(&read, visit.as_ref(), query, view)).await?
             }
             Some(_) | None => {
                 let found = match request.only.is_empty() {
                     true => self.context.groups.of(&id).ask(query).await?,
                     false => Box::pin(self.selected(query, &request.only)).await?,
                 };
-                self.list_all(served, found, &request)?
+                self.list_all(&read, visit.as_ref(), found, &request)?
             }
         };
         let revision = token.map_or(listed.revisions, |token| token.revision);
-        let mut page = self.page(&id, listed, (revision, control_index), request.backward)?;
+        let mut page = self.page(&id, listed, revision, control_index, request.backward)?;
         page.position.seq = self.position_seq(read.viewer(), page.position.seq)?;
         Ok(page)
     }
@@ -162,7 +162,8 @@ impl ChatService {
     /// Serves a page without a view.
     fn list_all(
         &self,
-        (read, visit): (&PermittedRead, Option<&Arc<Visit>>),
+        read: &PermittedRead,
+        visit: Option<&Arc<Visit>>,
         PageAndHead {
             page,
             head,
@@ -244,7 +245,8 @@ impl ChatService {
             head,
             ..
         }: Listed,
-        (revision, control_index): (u64, u64),
+        revision: u64,
+        control_index: u64,
         backward: bool,
     ) -> ApiResult<MessagePage> {
         let incarnation = self.context.incarnation(self.context.groups.recovery_of(id))?;
@@ -298,7 +300,7 @@ impl ChatService {
         purpose: &str,
     ) -> ApiResult<PermittedRead> {
         let (tenant, cached) = self.locate(tenant, reader, name).await?;
-        self.gate.permit_read((&tenant, reader), cached, purpose).await
+        self.gate.permit_read(&tenant, reader, cached, purpose).await
     }
 
     /// Like [`readable`](Self::readable) without the policy check, for calls that neither serve nor add

@@ -54,7 +54,8 @@ impl ChatService {
     /// Reads a page of a view.
     pub(super) async fn list_view(
         &self,
-        (read, visit): (&PermittedRead, Option<&Arc<Visit>>),
+        read: &PermittedRead,
+        visit: Option<&Arc<Visit>>,
         page: MessagesFrom,
         view: PageView,
     ) -> ApiResult<Listed> {

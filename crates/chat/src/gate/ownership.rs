@@ -110,7 +110,7 @@ impl PolicyGate {
         if cached.profile == Profile::Support && cached.is_staff_led {
             Box::pin(self.await_visitor(cached)).await?;
         }
-        let check = || self.check_write(tenant, cached, purpose, (writer, author_owns), about);
+        let check = || self.check_write(tenant, cached, purpose, writer, author_owns, about);
         let (rules, mut author, all_have_keys) = match check() {
             Ok(checked @ (_, _, true)) => checked,
             Err(error) if !Refusal::caused(&error) => return Err(error),
@@ -184,7 +184,8 @@ impl PolicyGate {
         tenant: &Tenant,
         cached: &CachedConversation,
         purpose: &str,
-        (writer, author_owns): (Writer<'_>, bool),
+        writer: Writer<'_>,
+        author_owns: bool,
         about: &[&str],
     ) -> ApiResult<(Arc<Rules>, Option<Kid>, bool)> {
         let rules = self.rules(cached.tenant())?;
@@ -199,7 +200,7 @@ impl PolicyGate {
         };
         let served = cached.served().filter(|_| rules.is_active);
         if let (Some(person), Writer::Named(..) | Writer::Stored(..)) = (served, writer) {
-            self.permit_served(&rules, (cached, person), purpose)?;
+            self.permit_served(&rules, cached, person, purpose)?;
         } else if served.is_some() {
             permit(served, Involvement::Owner)?;
         } else if !author_owns {
@@ -304,7 +305,9 @@ impl PolicyGate {
     pub(crate) fn is_withheld_meanwhile<'a>(
         &self,
         cached: &CachedConversation,
-        (author, is_by_visitor, purpose): (Kid, bool, u8),
+        author: Kid,
+        is_by_visitor: bool,
+        purpose: u8,
         sections: impl Iterator<Item = &'a KeyRefs>,
     ) -> ApiResult<bool> {
         let check = || {

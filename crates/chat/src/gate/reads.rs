@@ -84,7 +84,7 @@ impl PolicyGate {
         }
         match cached.served() {
             None => Ok(rules.permit_tenant(purpose)?),
-            Some(person) => self.permit_served(&rules, (cached, person), purpose),
+            Some(person) => self.permit_served(&rules, cached, person, purpose),
         }
     }
 
@@ -93,7 +93,8 @@ impl PolicyGate {
     pub(super) fn permit_served(
         &self,
         rules: &Rules,
-        (cached, person): (&CachedConversation, Kid),
+        cached: &CachedConversation,
+        person: Kid,
         purpose: &str,
     ) -> ApiResult<()> {
         self.permit(rules, Some(person), purpose, Involvement::Owner)?;
@@ -115,7 +116,8 @@ impl PolicyGate {
     /// Permits a reader to read a conversation of its tenant for a purpose. Pass the barriers first.
     pub(crate) async fn permit_read(
         &self,
-        (tenant, reader): (&Tenant, &Reader),
+        tenant: &Tenant,
+        reader: &Reader,
         conversation: Arc<CachedConversation>,
         purpose: &str,
     ) -> ApiResult<PermittedRead> {
@@ -139,7 +141,8 @@ impl PolicyGate {
     /// stands for the conversation's first permitted one, and for none if its person is restricted.
     pub async fn read_if_permitted(
         &self,
-        (tenant, reader): (&Tenant, &Reader),
+        tenant: &Tenant,
+        reader: &Reader,
         conversation: Arc<CachedConversation>,
         purpose: &str,
     ) -> ApiResult<Option<PermittedRead>> {

@@ -59,7 +59,7 @@ impl PolicyGate {
             return Ok(Permitted(view));
         }
         for (number, row) in (0..).zip(&view.participants) {
-            if self.is_concealed(&rules, (cached, row), read)? {
+            if self.is_concealed(&rules, cached, row, read)? {
                 view.concealed.push(number);
             }
         }
@@ -103,7 +103,7 @@ impl PolicyGate {
     ) -> ApiResult<Option<Permitted<ParticipantRow>>> {
         let rules = self.rules(read.conversation.tenant())?;
         Ok(
-            (!self.is_concealed(&rules, (read.conversation(), &row), read.read_for())?)
+            (!self.is_concealed(&rules, read.conversation(), &row, read.read_for())?)
                 .then_some(Permitted(row)),
         )
     }
@@ -112,7 +112,8 @@ impl PolicyGate {
     pub(crate) fn permit_attachment(
         &self,
         read: &PermittedRead,
-        (message, author): (&MessageRow, &ParticipantRow),
+        message: &MessageRow,
+        author: &ParticipantRow,
         stored: StoredAttachment,
     ) -> ApiResult<Permitted<StoredAttachment>> {
         let content = Content {
@@ -194,7 +195,8 @@ impl PolicyGate {
     fn is_concealed(
         &self,
         rules: &Rules,
-        (cached, row): (&CachedConversation, &ParticipantRow),
+        cached: &CachedConversation,
+        row: &ParticipantRow,
         read: ReadFor<'_>,
     ) -> ApiResult<bool> {
         let status = self.status(rules, row.kid)?;
@@ -220,7 +222,7 @@ impl PolicyGate {
             return Ok(Permitted(page));
         }
         for (number, row) in &page.rows.participants {
-            if self.is_concealed(&rules, (cached, row), read)? {
+            if self.is_concealed(&rules, cached, row, read)? {
                 page.concealed.push(*number);
             }
         }

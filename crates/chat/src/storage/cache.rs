@@ -212,8 +212,8 @@ impl ConversationCache {
         let missing = ids.filter(|id| self.current(id).is_none());
         let missing = Vec::from_iter(missing.map(|id| (id, self.context.groups.recovery_of(&id))));
         let queries = Vec::from_iter(missing.iter().map(|(id, _)| query(*id)));
-        for (id, rows) in missing.into_iter().zip(group.ask_all(&queries).await?) {
-            self.insert(id, rows);
+        for ((id, recovery), rows) in missing.into_iter().zip(group.ask_all(&queries).await?) {
+            self.insert(id, recovery, rows);
         }
         Ok(())
     }
@@ -226,16 +226,17 @@ impl ConversationCache {
     async fn load(&self, id: &ConversationId) -> ApiResult<Option<Arc<CachedConversation>>> {
         let group = self.context.groups.of(id);
         let recovery = self.context.groups.recovery_of(id);
-        if let Some(cached) = self.insert((*id, recovery), group.ask(query(*id)).await?) {
+        if let Some(cached) = self.insert(*id, recovery, group.ask(query(*id)).await?) {
             return Ok(Some(cached));
         }
         self.context.barrier_of(group).await?;
-        Ok(self.insert((*id, recovery), group.ask(query(*id)).await?))
+        Ok(self.insert(*id, recovery, group.ask(query(*id)).await?))
     }
 
     fn insert(
         &self,
-        (id, recovery): (ConversationId, u32),
+        id: ConversationId,
+        recovery: u32,
         rows: <Load as Query>::Answer,
     ) -> Option<Arc<CachedConversation>> {
         let cached = Arc::new(from_rows(id, recovery, rows)?);

@@ -98,7 +98,8 @@ impl<'a> Loss<'a> {
     /// Writes a person's records, which lose the attributes with these hashes and times. No hold keeps attributes.
     pub async fn commit_attributes(
         journal: Journal<'_>,
-        (lost, is_binding): (&[(u64, u64)], bool),
+        lost: &[(u64, u64)],
+        is_binding: bool,
         writes: Vec<RecordWrite>,
     ) -> ApiResult<()> {
         journal.add(Entry::Attributes, lost, is_binding).await?;

@@ -97,9 +97,7 @@ async fn attempt(
         });
         async move { chat(channel).append_messages(request).await }
     };
-    let (response, node) = client
-        .attempt(attempts, (None, Some(hint_key)), &(), &rpc)
-        .await?;
+    let (response, node) = client.attempt(attempts, None, Some(hint_key), &(), &rpc).await?;
     let results = response.results;
     if results.len() != entries.len() {
         let error = ClientError::protocol_violation("the response does not contain one result per message");

@@ -59,7 +59,8 @@ impl Backups {
     /// index of the part's last entry.
     pub async fn load_part(
         &self,
-        (group, manifest): (GroupId, [u8; 32]),
+        group: GroupId,
+        manifest: [u8; 32],
         applied: impl FnOnce(u64) -> Result<Vec<u8>, Fault>,
     ) -> ApiResult<()> {
         let listed = self

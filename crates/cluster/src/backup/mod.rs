@@ -115,6 +115,14 @@ pub struct CreatedBackup {
     pub written: WrittenBackupSet,
 }
 
+/// The point of the cluster's history that a backup set shows.
+#[derive(Clone, Copy)]
+struct SetPosition {
+    epoch: u64,
+    control_index: u64,
+    created: TimeMs,
+}
+
 impl Backups {
     /// Opens the destination.
     pub fn new(parts: BackupParts) -> Result<Self, BackupError> {
@@ -198,7 +206,7 @@ impl Backups {
         );
         let genesis = self.control().with_view(control::genesis)??;
         Ok(genesis.map_or_else(Inventory::default, |genesis| {
-            Inventory::of((&data, &keys), &genesis, &epochs)
+            Inventory::of(&data, &keys, &genesis, &epochs)
         }))
     }
 
@@ -273,12 +281,12 @@ impl Backups {
             splits: shards.parents().to_vec(),
             stale,
         };
-        let position = (
-            self.epoch()?,
-            self.control().applied().unwrap_or_default().index,
+        let position = SetPosition {
+            epoch: self.epoch()?,
+            control_index: self.control().applied().unwrap_or_default().index,
             created,
-        );
-        self.write(BackupSetKind::Data, position, (&pinned, stored), written)
+        };
+        self.write(BackupSetKind::Data, position, &pinned, stored, written)
             .await
     }
 
@@ -289,14 +297,18 @@ impl Backups {
         written: &AtomicU64,
     ) -> ApiResult<CreatedBackup> {
         let (epoch, pinned) = self.pin_keys().await?;
-        let position = (epoch, pinned.index(), self.time_of(BackupSetKind::Keys).await?);
+        let position = SetPosition {
+            epoch,
+            control_index: pinned.index(),
+            created: self.time_of(BackupSetKind::Keys).await?,
+        };
         let stored = Stored {
             earlier: last.as_ref(),
             ..Stored::default()
         };
         let pinned = [(GroupId::CONTROL, pinned)];
         let saved = self
-            .write(BackupSetKind::Keys, position, (&pinned, stored), written)
+            .write(BackupSetKind::Keys, position, &pinned, stored, written)
             .await?;
         *last = Some(saved.written.manifest.clone());
         self.remember_volume().await;
@@ -338,7 +350,7 @@ impl Backups {
         })
     }
 
-    fn header(&self, kind: BackupSetKind, (epoch, index, created): (u64, u64, TimeMs)) -> ApiResult<Header> {
+    fn header(&self, kind: BackupSetKind, position: SetPosition) -> ApiResult<Header> {
         let genesis = self.control().with_view(control::genesis)??;
         let genesis = genesis.ok_or_else(|| Fault::broken("a realm with an epoch has no genesis"))?;
         Ok(Header {
@@ -346,9 +358,9 @@ impl Backups {
             realm: self.parts.realm,
             incarnation: genesis.incarnation,
             data_groups: genesis.data_groups,
-            epoch,
-            control_index: index,
-            created,
+            epoch: position.epoch,
+            control_index: position.control_index,
+            created: position.created,
             node: self.parts.node,
         })
     }
@@ -356,8 +368,9 @@ impl Backups {
     async fn write(
         &self,
         kind: BackupSetKind,
-        position: (u64, u64, TimeMs),
-        (pinned, stored): (&[(GroupId, PinnedSnapshot)], Stored<'_>),
+        position: SetPosition,
+        pinned: &[(GroupId, PinnedSnapshot)],
+        stored: Stored<'_>,
         written: &AtomicU64,
     ) -> ApiResult<CreatedBackup> {
         let header = self.header(kind, position)?;

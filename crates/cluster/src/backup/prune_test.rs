@@ -12,7 +12,9 @@ const NOW: u64 = 100;
 fn set(
     kind: BackupSetKind,
     created: u64,
-    (incarnation, epoch, control_index): (u32, u64, u64),
+    incarnation: u32,
+    epoch: u64,
+    control_index: u64,
 ) -> (BackupSetKind, ListedBackupSet) {
     let header = Header {
         kind,
@@ -86,13 +88,13 @@ use BackupSetKind::{Data, Keys};
 #[test]
 fn the_newest_sets_are_kept_and_destroyed_key_trees_pruned() {
     let found = [
-        set(Data, 50, (2, 7, 90)),
-        set(Data, 40, (2, 7, 80)),
-        set(Data, 30, (2, 6, 70)),
-        set(Keys, 51, (2, 7, 91)),
-        set(Keys, 41, (2, 7, 81)),
-        set(Keys, 31, (2, 6, 71)),
-        set(Keys, 11, (1, 9, 40)),
+        set(Data, 50, 2, 7, 90),
+        set(Data, 40, 2, 7, 80),
+        set(Data, 30, 2, 6, 70),
+        set(Keys, 51, 2, 7, 91),
+        set(Keys, 41, 2, 7, 81),
+        set(Keys, 31, 2, 6, 71),
+        set(Keys, 11, 1, 9, 40),
     ];
     let old = [(Data, 30), (Keys, 31), (Keys, 11)];
     assert_eq!(pruned(&found, 7, 2).expect("some"), old);
@@ -109,42 +111,42 @@ fn the_only_restorable_sets_are_kept_despite_newer_ones() {
     // The key trees of epoch 8 were written but not recorded, and the newest data needs keys that were never
     // saved.
     let found = [
-        set(Data, 60, (2, 8, 95)),
-        set(Data, 40, (2, 7, 80)),
-        set(Data, 20, (1, 5, LOST)),
-        set(Keys, 55, (2, 8, 93)),
-        set(Keys, 41, (2, 7, 81)),
+        set(Data, 60, 2, 8, 95),
+        set(Data, 40, 2, 7, 80),
+        set(Data, 20, 1, 5, LOST),
+        set(Keys, 55, 2, 8, 93),
+        set(Keys, 41, 2, 7, 81),
     ];
     assert_eq!(pruned(&found, 7, 1).expect("some"), [(Data, 20)]);
     // Data from an earlier incarnation is restorable only as far as the current one inherited it.
-    let earlier = [set(Data, 20, (1, 5, LOST)), set(Keys, 41, (2, 7, 81))];
+    let earlier = [set(Data, 20, 1, 5, LOST), set(Keys, 41, 2, 7, 81)];
     assert_eq!(pruned(&earlier, 7, 1), None);
-    let earlier = [set(Data, 20, (1, 5, LOST - 1)), set(Keys, 41, (2, 7, 81))];
+    let earlier = [set(Data, 20, 1, 5, LOST - 1), set(Keys, 41, 2, 7, 81)];
     assert_eq!(pruned(&earlier, 7, 1).expect("some"), []);
 }
 
 #[test]
 fn a_fast_clock_does_not_make_a_set_the_newest() {
     let found = [
-        set(Data, 70, (2, 7, 80)),
-        set(Data, 60, (2, 7, 90)),
-        set(Keys, 61, (2, 7, 91)),
+        set(Data, 70, 2, 7, 80),
+        set(Data, 60, 2, 7, 90),
+        set(Keys, 61, 2, 7, 91),
     ];
     assert_eq!(pruned(&found, 7, 1).expect("some"), [(Data, 70)]);
 }
 
 #[test]
 fn nothing_is_pruned_without_a_restorable_backup() {
-    let data = set(Data, 40, (2, 7, 80));
-    let keys = set(Keys, 41, (2, 6, 81));
+    let data = set(Data, 40, 2, 7, 80);
+    let keys = set(Keys, 41, 2, 6, 81);
     assert_eq!(pruned(&[data.clone(), keys], 7, 1), None);
     assert_eq!(pruned(&[data], 7, 1), None);
-    assert_eq!(pruned(&[set(Keys, 41, (2, 7, 81))], 7, 1), None);
+    assert_eq!(pruned(&[set(Keys, 41, 2, 7, 81)], 7, 1), None);
 }
 
 #[test]
 fn a_set_that_may_still_be_in_progress_is_kept() {
-    let mut found = vec![set(Data, 40, (2, 7, 80)), set(Keys, 41, (2, 7, 81))];
+    let mut found = vec![set(Data, 40, 2, 7, 80), set(Keys, 41, 2, 7, 81)];
     found.extend([
         unfinished(30, 1, false),
         unfinished(30, 2, false),
@@ -168,7 +170,7 @@ fn a_set_that_may_still_be_in_progress_is_kept() {
 fn a_removed_set_that_is_still_listed_is_not_removed_again() {
     let stale = unfinished(30, 1, false);
     let removed = BTreeSet::from([(Data, stale.1.name.clone())]);
-    let found = vec![set(Data, 40, (2, 7, 80)), set(Keys, 41, (2, 7, 81)), stale];
+    let found = vec![set(Data, 40, 2, 7, 80), set(Keys, 41, 2, 7, 81), stale];
     assert_eq!(pruned(&found, 7, 1).expect("some"), [(Data, 30)]);
     assert_eq!(pruned(&without(found, &removed), 7, 1).expect("some"), []);
 }
@@ -177,18 +179,19 @@ fn a_removed_set_that_is_still_listed_is_not_removed_again() {
 fn the_inventory_has_only_what_a_restore_could_use() {
     let found = |sets: &[(BackupSetKind, ListedBackupSet)]| {
         let of = |kind| Vec::from_iter(sets.iter().filter(|set| set.0 == kind).map(|set| set.1.clone()));
-        let found = Inventory::of((&of(Data), &of(Keys)), &genesis(), &[7]);
+        let found = Inventory::of(&of(Data), &of(Keys), &genesis(), &[7]);
         (found.keys_epoch, found.data_saved.map(|time| time.0))
     };
-    let data = set(Data, 40, (2, 7, 80));
-    let keys = set(Keys, 41, (2, 7, 81));
+    let data = set(Data, 40, 2, 7, 80);
+    let keys = set(Keys, 41, 2, 7, 81);
     assert_eq!(found(std::slice::from_ref(&keys)), (Some(7), None));
     // The newer data needs keys that were never saved.
     assert_eq!(
-        found(&[set(Data, 50, (2, 7, 90)), data.clone(), keys]),
+        found(&[set(Data, 50, 2, 7, 90), data.clone(), keys]),
         (Some(7), Some(40))
     );
-    for destroyed in [(2, 6, 81), (1, 7, 81)] {
-        assert_eq!(found(&[data.clone(), set(Keys, 41, destroyed)]), (None, None));
+    for (incarnation, epoch, control_index) in [(2, 6, 81), (1, 7, 81)] {
+        let destroyed = set(Keys, 41, incarnation, epoch, control_index);
+        assert_eq!(found(&[data.clone(), destroyed]), (None, None));
     }
 }

@@ -18,7 +18,8 @@ pub struct Inventory {
 impl Inventory {
     /// `epochs` are those whose roots the vaults have: the current one, and that of the last recorded export.
     pub(crate) fn of(
-        (data, keys): (&[ListedBackupSet], &[ListedBackupSet]),
+        data: &[ListedBackupSet],
+        keys: &[ListedBackupSet],
         genesis: &GenesisRow,
         epochs: &[u64],
     ) -> Self {

@@ -52,11 +52,11 @@ pub(crate) async fn request_shares(
         if let (true, RootPart::Deferred(deferred)) = (holder == own, &part) {
             return (holder, own_deferred_share(shared, slot, deferred).await);
         }
-        let part = (part, slot);
+
         let timeout = request_timeout(shared);
         let released = shared
             .peers
-            .release_root(holder, part, shared.boot, &**shared, timeout);
+            .release_root(holder, part, slot, shared.boot, &**shared, timeout);
         let released = released.await;
         let log =
             |error: &GrantError| tracing::debug!(node = %holder, %error, "the holder released no share");

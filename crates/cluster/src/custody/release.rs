@@ -23,7 +23,8 @@ pub async fn release(
     shared: &Arc<NodeContext>,
     node: NodeId,
     part: RootPart,
-    (slot, boot): (Slot, BootId),
+    slot: Slot,
+    boot: BootId,
 ) -> Result<SecretBytes, RefusedGrant> {
     let groups = shared.groups().map_err(|_| RefusedGrant::NotRecorded)?;
     let confirmed = groups.control().read_barrier(BARRIER_TIMEOUT).await;
@@ -34,7 +35,7 @@ pub async fn release(
         };
         // If an attempt fails, its root can unwrap every key that is live now.
         let is_current_or_pending = pending_slot(&epoch) == Some(slot) || slot == slot_of(&epoch)?;
-        let is_granted = control::was_granted(view, slot.epoch, (node, &boot))?;
+        let is_granted = control::was_granted(view, slot.epoch, node, &boot)?;
         let may_have = is_current_or_pending
             && is_granted
             && control::is_admitted(view, node)?

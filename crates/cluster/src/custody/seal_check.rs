@@ -61,12 +61,12 @@ async fn missing_shares(shared: &Arc<NodeContext>) -> Result<ReconstructionResul
 
 /// Returns the current root's slot and row, if the root is granted to this process.
 fn own_root(shared: &NodeContext) -> Result<Option<(Slot, RootRow)>, NodeError> {
-    let process = (shared.config.node_id, &shared.boot);
+    let node = shared.config.node_id;
     let current = shared.groups()?.control().with_view(|view| {
         let Some(epoch) = control::epoch(view)? else {
             return Ok(None);
         };
-        let is_granted = control::was_granted(view, epoch.epoch, process)?;
+        let is_granted = control::was_granted(view, epoch.epoch, node, &shared.boot)?;
         let root = control::current_root(view, &epoch)?.filter(|_| is_granted);
         Ok::<_, Fault>(root.zip(Some(slot_of(&epoch)?)))
     })??;

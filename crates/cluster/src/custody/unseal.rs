@@ -110,7 +110,8 @@ async fn from_memory(
     for node in others.into_iter().filter(|node| *node != shared.config.node_id) {
         let request = shared.peers.release_root(
             node,
-            (RootPart::Whole, slot),
+            RootPart::Whole,
+            slot,
             shared.boot,
             &**shared,
             request_timeout(shared),

@@ -59,17 +59,19 @@ impl ProposalBatcher {
         peers: Peers,
         tasks: &TaskTracker,
     ) -> Self {
-        let queue = control.proposal_queue(group.remote.id(), QUEUE_OPERATIONS);
-        Self::spawn(queue, group, peers, tasks)
+        let (queue, waiting) = control.proposal_queue(group.remote.id(), QUEUE_OPERATIONS);
+        Self::spawn(queue, waiting, group, peers, tasks)
     }
 
     /// Starts a batcher for large operations. It joins no round, because it would delay the others.
     pub(super) fn start_bulk(group: Arc<Routes>, peers: Peers, tasks: &TaskTracker) -> Self {
-        Self::spawn(RoundSender::outside_rounds(QUEUE_OPERATIONS), group, peers, tasks)
+        let (queue, waiting) = RoundSender::outside_rounds(QUEUE_OPERATIONS);
+        Self::spawn(queue, waiting, group, peers, tasks)
     }
 
     fn spawn(
-        (queue, waiting): (RoundSender<Pending>, RoundReceiver<Pending>),
+        queue: RoundSender<Pending>,
+        waiting: RoundReceiver<Pending>,
         group: Arc<Routes>,
         peers: Peers,
         tasks: &TaskTracker,

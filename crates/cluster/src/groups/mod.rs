@@ -124,7 +124,8 @@ impl Groups {
     /// is switched. The batchers' tasks end when the groups are dropped.
     pub fn new(
         control: GroupHandle,
-        (count, replicas): (u32, Vec<GroupHandle>),
+        count: u32,
+        replicas: Vec<GroupHandle>,
         remote: RemoteParts,
         traffic: Traffic,
         peers: Peers,

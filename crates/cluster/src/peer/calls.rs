@@ -49,7 +49,8 @@ pub trait PeerCalls: ReplicaCalls {
     async fn release_root(
         &self,
         from: NodeId,
-        (part, slot): (RootPart, Slot),
+        part: RootPart,
+        slot: Slot,
         boot_id: BootId,
         signer: &dyn TransferSigner,
         timeout: Duration,

@@ -64,7 +64,7 @@ pub(super) async fn rekey(
     let log_key = match log_key {
         Some(next) => {
             let keys = shared.keyring.unsealed().map_err(|_| RekeyError::Sealed)?;
-            Some(log_key::announce(keys.realm(), (keys.log_key(), &next), epoch))
+            Some(log_key::announce(keys.realm(), keys.log_key(), &next, epoch))
         }
         None => None,
     };

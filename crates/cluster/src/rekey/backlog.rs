@@ -17,6 +17,15 @@ pub(super) struct FenceTimers {
     last_hold: Option<HeldErasure>,
 }
 
+/// The present by both clocks that can end a wait.
+#[derive(Clone, Copy)]
+pub(crate) struct Now {
+    /// The cluster's confirmed time.
+    pub(crate) time: TimeMs,
+    /// This process's monotonic clock.
+    pub(crate) instant: Instant,
+}
+
 /// The log index of a fence, and its erasure.
 type HeldErasure = (u64, ErasureId);
 
@@ -32,18 +41,12 @@ impl FenceTimers {
     }
 
     /// Records an erasure that is on hold for `hold_s` seconds after its fence. Like the period, a hold
-    /// expires either by the fence's timestamp and the confirmed `time`, or by the time elapsed since this
+    /// expires either by the fence's timestamp and the confirmed time, or by the time elapsed since this
     /// node first saw it, whichever comes first.
-    pub(crate) fn hold(
-        &mut self,
-        held: HeldErasure,
-        fenced: TimeMs,
-        hold_s: u32,
-        (time, now): (TimeMs, Instant),
-    ) {
-        let by_clocks = Duration::from_millis(time.0.saturating_sub(fenced.0));
+    pub(crate) fn hold(&mut self, held: HeldErasure, fenced: TimeMs, hold_s: u32, now: Now) {
+        let by_clocks = Duration::from_millis(now.time.0.saturating_sub(fenced.0));
         let left = Duration::from_secs(hold_s.into()).saturating_sub(by_clocks);
-        self.holds.insert((now + left, held));
+        self.holds.insert((now.instant + left, held));
         self.last_hold = Some(held);
     }
 
@@ -73,12 +76,12 @@ impl FenceTimers {
     }
 
     /// Whether the fence at `index`, with timestamp `fenced` from its proposer's clock, has waited for the
-    /// period: either by the confirmed `time`, or by the time from its first sighting to `now`.
-    pub(crate) fn has_waited(&self, index: u64, fenced: TimeMs, (time, now): (TimeMs, Instant)) -> bool {
-        let by_clocks = Duration::from_millis(time.0.saturating_sub(fenced.0));
+    /// period: either by the confirmed time, or by the time from its first sighting to `now`.
+    pub(crate) fn has_waited(&self, index: u64, fenced: TimeMs, now: Now) -> bool {
+        let by_clocks = Duration::from_millis(now.time.0.saturating_sub(fenced.0));
         let first_seen = self.first_seen.get(&index);
         let since_seen = first_seen.map_or(Duration::ZERO, |first_seen| {
-            now.saturating_duration_since(*first_seen)
+            now.instant.saturating_duration_since(*first_seen)
         });
         by_clocks.max(since_seen) >= self.period
     }
@@ -91,6 +94,10 @@ mod tests {
     const DAY_MS: u64 = 24 * 3_600 * 1_000;
     const PERIOD: Duration = Duration::from_secs(60);
 
+    fn at(time: TimeMs, instant: Instant) -> Now {
+        Now { time, instant }
+    }
+
     #[test]
     fn a_fence_dated_tomorrow_waits_only_for_the_period() {
         let today = TimeMs(DAY_MS);
@@ -101,16 +108,16 @@ mod tests {
         let mut timers = FenceTimers::new(PERIOD);
         timers.observe(start, [7].into_iter());
         timers.observe(half, [7, 9].into_iter());
-        assert!(!timers.has_waited(7, tomorrow, (today, half)));
+        assert!(!timers.has_waited(7, tomorrow, at(today, half)));
         timers.observe(expired, [7, 9].into_iter());
-        assert!(timers.has_waited(7, tomorrow, (today, expired)));
+        assert!(timers.has_waited(7, tomorrow, at(today, expired)));
         assert!(
-            !timers.has_waited(9, tomorrow, (today, expired)),
+            !timers.has_waited(9, tomorrow, at(today, expired)),
             "it was first seen later"
         );
         timers.observe(expired, [9].into_iter());
         assert!(
-            !timers.has_waited(7, tomorrow, (today, expired)),
+            !timers.has_waited(7, tomorrow, at(today, expired)),
             "a fence that is absent is dropped"
         );
     }
@@ -121,7 +128,7 @@ mod tests {
         let mut timers = FenceTimers::new(PERIOD);
         timers.observe(start, [7].into_iter());
         let fenced = TimeMs(DAY_MS);
-        let now = (TimeMs(DAY_MS + 60_000), start);
+        let now = at(TimeMs(DAY_MS + 60_000), start);
         assert!(timers.has_waited(7, fenced, now));
         assert!(!timers.has_waited(7, TimeMs(fenced.0 + 1), now));
     }
@@ -136,9 +143,9 @@ mod tests {
         let late = (9, ErasureId([3; 16]));
         let mut timers = FenceTimers::new(PERIOD);
         // Fenced half a minute ago, now, and tomorrow according to a wrong clock.
-        timers.hold(long, TimeMs(DAY_MS - 30_000), 120, (today, start));
-        timers.hold(short, today, 60, (today, start));
-        timers.hold(late, tomorrow, 60, (today, start));
+        timers.hold(long, TimeMs(DAY_MS - 30_000), 120, at(today, start));
+        timers.hold(short, today, 60, at(today, start));
+        timers.hold(late, tomorrow, 60, at(today, start));
         assert_eq!(timers.last_hold(), Some(&late));
         let after = |seconds| start + Duration::from_secs(seconds);
         assert!(timers.expired_holds(after(59), 9).is_empty());

@@ -11,7 +11,7 @@ use eunoe_types::{Fault, Kid};
 use tokio::time::Instant;
 
 use super::attempt::{abort_attempt, rekey};
-use super::backlog::FenceTimers;
+use super::backlog::{FenceTimers, Now};
 use super::proposal::propose;
 use super::rekey_error::RekeyError;
 use super::reshare;
@@ -101,7 +101,10 @@ async fn step(
         propose(shared, Command::Sweep.encode()).await?;
         sweeps += 1;
     }
-    let now = (shared.groups()?.clock().end_of_wait(), Instant::now());
+    let now = Now {
+        time: shared.groups()?.clock().end_of_wait(),
+        instant: Instant::now(),
+    };
     let keys = control.with_view(|view| due(view, waiting, now))??;
     let waits = keys.is_some() && exports.should_wait(shared)?;
     if let Some(keys) = keys

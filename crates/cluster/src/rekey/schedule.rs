@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 
 use eunoe_core::StateView;
 use eunoe_core::control::{self, ErasureRow, ErasureState, Stage};
-use eunoe_types::{ErasureId, Fault, Kid, TimeMs, limits};
-use tokio::time::Instant;
+use eunoe_types::{ErasureId, Fault, Kid, limits};
 
-use super::backlog::FenceTimers;
+use super::backlog::{FenceTimers, Now};
 
 /// Number of held erasures read per batch.
 const PAGE: usize = 1_024;
@@ -17,15 +16,15 @@ const PAGE: usize = 1_024;
 pub(super) fn due(
     view: &dyn StateView,
     waiting: &mut FenceTimers,
-    now: (TimeMs, Instant),
+    now: Now,
 ) -> Result<Option<Vec<Kid>>, Fault> {
     load_new_holds(view, waiting, now)?;
     let mut candidates = control::erasures_in_progress(view, Stage::Due, None, limits::EPOCH_ERASURES_MAX)?;
-    candidates.extend(waiting.expired_holds(now.1, limits::EPOCH_ERASURES_MAX));
+    candidates.extend(waiting.expired_holds(now.instant, limits::EPOCH_ERASURES_MAX));
     // Oldest first: erasures released from a hold are older and would otherwise starve behind a stream of new
     // ones.
     candidates.sort_unstable();
-    waiting.observe(now.1, candidates.iter().map(|(fence, _)| *fence));
+    waiting.observe(now.instant, candidates.iter().map(|(fence, _)| *fence));
     let mut is_due = false;
     let mut keys = Vec::new();
     let mut finished = BTreeSet::new();
@@ -57,11 +56,7 @@ fn erasure_in_progress(view: &dyn StateView, id: &ErasureId) -> Result<ErasureRo
 }
 
 /// Loads the holds added since the last call.
-fn load_new_holds(
-    view: &dyn StateView,
-    waiting: &mut FenceTimers,
-    now: (TimeMs, Instant),
-) -> Result<(), Fault> {
+fn load_new_holds(view: &dyn StateView, waiting: &mut FenceTimers, now: Now) -> Result<(), Fault> {
     loop {
         let page = control::erasures_in_progress(view, Stage::Held, waiting.last_hold(), PAGE)?;
         for hold in &page {

@@ -86,7 +86,7 @@ fn attempt_to_verify(
     };
     let awaits_this_node =
         root.commitments.is_some() && root.sharing.holders.contains(&own) && !root.verified.contains(&own);
-    let is_granted = control::was_granted(view, epoch.epoch + 1, (own, &shared.boot))?;
+    let is_granted = control::was_granted(view, epoch.epoch + 1, own, &shared.boot)?;
     // Recovery holders store a share but never verify.
     let is_first = is_first(&root, &control::recovery_holders(view)?, own, epoch.last_attempt);
     Ok((awaits_this_node && is_granted).then_some((epoch, root, is_first)))
@@ -120,7 +120,7 @@ async fn verify_attempt(
                 ));
             }
             let next = keys.verify_epoch(view, &pending_epoch, &rebuilt)?;
-            log_key::check(view, keys.realm(), (keys.log_key(), next.as_ref()), slot.epoch)
+            log_key::check(view, keys.realm(), keys.log_key(), next.as_ref(), slot.epoch)
         });
         drop((rebuilt, held));
         found

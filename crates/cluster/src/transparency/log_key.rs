@@ -24,7 +24,7 @@ pub fn public(seed: &SecretKey) -> [u8; 32] {
 
 /// Signs, with the current key, the announcement of the key that `epoch` starts with. The signature is
 /// deterministic.
-pub fn announce(realm: Realm, (current, next): (&SecretKey, &SecretKey), epoch: u64) -> NextLogKey {
+pub fn announce(realm: Realm, current: &SecretKey, next: &SecretKey, epoch: u64) -> NextLogKey {
     let key = public(next);
     let statement = NextLogKey::statement(&key, epoch);
     let signature = Attester::from_seed(current.expose()).sign(Statement::NextLogKey, &realm.0, &statement);
@@ -35,10 +35,11 @@ pub fn announce(realm: Realm, (current, next): (&SecretKey, &SecretKey), epoch: 
 pub fn check(
     view: &dyn StateView,
     realm: Realm,
-    (current, next): (&SecretKey, Option<&SecretKey>),
+    current: &SecretKey,
+    next: Option<&SecretKey>,
     epoch: u64,
 ) -> Result<(), VerifyError> {
-    let introduced = next.map(|next| announce(realm, (current, next), epoch));
+    let introduced = next.map(|next| announce(realm, current, next, epoch));
     if control::log_key_row(view)?.next == introduced {
         Ok(())
     } else {

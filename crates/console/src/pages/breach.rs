@@ -29,7 +29,7 @@ pub(super) fn open_form(visit: &Visit) -> Markup {
         html! {
             (once())
             (select("What was compromised", "scope", &scopes, 0))
-            (field("Its reference, role, name or node id", ("target", "text"), "", false))
+            (field("Its reference, role, name or node id", "target", "text", "", false))
             (time_field("Since", "since", true))
             (time_field("Known since, if not just now", "aware", false))
             (area("What happened", "description", ""))

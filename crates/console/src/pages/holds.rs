@@ -23,7 +23,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
     let query = &visit.query;
     let listed = ask(client.list_holds(ListHoldsRequest::default())).await?;
     let (holds, next) = query.rows(&listed.holds)?;
-    let conversation = field("The conversation's reference", ("conversation", "text"), "", true);
+    let conversation = field("The conversation's reference", "conversation", "text", "", true);
     Ok(html! {
         (card("Holds, earliest review first", html! {
             (table(&COLUMNS, holds.iter().map(|hold| row(visit, hold)), "No hold is in effect."))
@@ -108,7 +108,7 @@ pub(super) fn place_form(visit: &Visit, target: Markup) -> Markup {
         html! {
             (target) (once())
             (select("Ground (Art. 17(3))", "ground", &grounds, 0))
-            (field("Review on", ("review", "date"), "", true))
+            (field("Review on", "review", "date", "", true))
             (area("Note on the hold", "note", ""))
             (primary("Place the hold"))
         },

@@ -23,7 +23,8 @@ const SEARCH_TIME: Duration = Duration::from_secs(8);
 pub(crate) fn search_form(visit: &Visit) -> Markup {
     let query = field(
         "E-mail address, phone number or reference",
-        ("query", "search"),
+        "query",
+        "search",
         visit.query.get("query"),
         true,
     );

@@ -25,7 +25,8 @@ use person::Person;
 /// Answers a request under a privacy link.
 pub(super) async fn answer(
     mut visit: Visit,
-    (token, path): (&str, &str),
+    token: &str,
+    path: &str,
     request: &Parts,
 ) -> Result<Response, Refusal> {
     let preferred = request

@@ -84,8 +84,8 @@ pub use membership::revocation::{
     revoked_subjects,
 };
 pub use membership::tls_key::{
-    KeyChange, KeyCommand, TlsKeyStatus, has_retired_tls_key, is_retired_tls_key, pending_tls_key,
-    tls_key_status,
+    CertificateClaims, KeyChange, KeyCommand, TlsKeyStatus, has_retired_tls_key, is_retired_tls_key,
+    pending_tls_key, tls_key_status,
 };
 pub use query::{
     admitted, cluster_version, epoch, genesis, is_admitted, key_state, leaf_row, node, nodes, page,

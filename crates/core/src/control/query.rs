@@ -59,7 +59,7 @@ pub fn admitted(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
 }
 
 /// Whether a process was recorded as a recipient of an epoch's root.
-pub fn was_granted(view: &dyn StateView, epoch: u64, (node, boot): (NodeId, &BootId)) -> Result<bool, Fault> {
+pub fn was_granted(view: &dyn StateView, epoch: u64, node: NodeId, boot: &BootId) -> Result<bool, Fault> {
     Ok(view.get(&ram_set_key(epoch, node, boot))?.is_some())
 }
 

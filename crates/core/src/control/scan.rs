@@ -6,7 +6,8 @@ use crate::{Row, ScanRange, StateView, table};
 
 pub(super) fn range(
     view: &dyn StateView,
-    (from, to): (&[u8], &[u8]),
+    from: &[u8],
+    to: &[u8],
     backward: bool,
     rows_max: usize,
 ) -> Result<Vec<Row>, Fault> {
@@ -20,5 +21,5 @@ pub(super) fn range(
 }
 
 pub(super) fn prefixed(view: &dyn StateView, prefix: &[u8], rows_max: usize) -> Result<Vec<Row>, Fault> {
-    range(view, (prefix, &table::after_prefix(prefix)), false, rows_max)
+    range(view, prefix, &table::after_prefix(prefix), false, rows_max)
 }

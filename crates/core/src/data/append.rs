@@ -12,7 +12,7 @@ use super::purge;
 use super::query::message_seq;
 use super::reply::{Appended, Rejection, Reply};
 use super::revision_state::RevisionState;
-use super::row::{ConversationState, HeadRow, KeySetRow, MessageIdRow, MessageRow};
+use super::row::{ConversationState, HeadRow, KeySetRow, MessageFields, MessageIdRow, MessageRow};
 use crate::Txn;
 
 /// Number of recent key sets that an inline set is compared with before it gets a new number. Sets recur for
@@ -59,19 +59,20 @@ pub(super) fn append(
         .iter()
         .zip(&key_sets)
         .map(|(section, number)| (*number, section.envelope));
-    let row = MessageRow::encode(
-        &message.id,
-        head.last_time,
+    let row = MessageRow::encode(MessageFields {
+        id: &message.id,
+        time: head.last_time,
         participant,
-        message.purpose,
+        purpose: message.purpose,
         sections,
-        &message
+        attachments: &message
             .attachments
             .iter()
             .map(|attachment| attachment.id)
             .collect::<Vec<_>>(),
-        (&RevisionState::Original, parent),
-    );
+        revision_state: &RevisionState::Original,
+        parent,
+    });
     attach::link(txn, &message.conversation, seq, &message.attachments)?;
     txn.put(MessageRow::key(&message.conversation, head.last_seq), row);
     txn.put(id_key, MessageIdRow { seq: head.last_seq }.encode());

@@ -76,7 +76,9 @@ impl Machine for DataMachine {
         last.write(txn);
         desk::index::update(txn, &changed)?;
         let mut effects = hints.into_effects(txn)?;
-        effects.extend(operations.iter().zip(&replies).flat_map(effects::of_attributes));
+        for (operation, reply) in operations.iter().zip(&replies) {
+            effects.extend(effects::of_attributes(operation, reply));
+        }
         let reply = encode_replies(&replies);
         Ok(Applied { reply, effects })
     }

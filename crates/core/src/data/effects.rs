@@ -21,7 +21,8 @@ impl AppendedRow {
 
 /// Returns the effects of an operation on attributes.
 pub(super) fn of_attributes<'a>(
-    (operation, reply): (&'a Operation<'_>, &Reply),
+    operation: &'a Operation<'_>,
+    reply: &Reply,
 ) -> impl Iterator<Item = Effect> + use<'a> {
     let mut writes = &[][..];
     if let (Operation::WriteRecords(own), Reply::RecordsWritten) = (operation.without_version(), reply) {

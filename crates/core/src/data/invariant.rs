@@ -53,7 +53,7 @@ pub(crate) fn check_row(
         table::EDIT => edit(pass, view, &id(0)?, value),
         table::DESK..=table::CHANGE => super::desk::invariant::check_row(pass, view, key, value),
         table::CHILD => parent::invariant::check_entry(pass, view, key),
-        table::RECORD => record::invariant::record(pass, view, (key, value), false),
+        table::RECORD => record::invariant::record(pass, view, key, value, false),
         table::RECORD_OF_KEY => record::invariant::index(pass, view, key),
         _ => Err(Unchecked::Malformed),
     }
@@ -270,7 +270,7 @@ fn message(
         Rule::MessageIdsIndexed,
     );
     if let Some(link) = row.parent {
-        parent::invariant::check_child(pass, view, (*id, seq), link)?;
+        parent::invariant::check_child(pass, view, *id, seq, link)?;
     }
     for attachment in &row.attachments {
         let whole = related_row(view, &AttachmentRow::key(id, attachment), AttachmentRow::decode)?;

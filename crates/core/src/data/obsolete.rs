@@ -157,6 +157,7 @@ mod tests {
     use crate::data::attachment::ChunkRow;
     use crate::data::revision_state::RevisionState;
     use crate::data::row::HeadRow;
+    use crate::data::row::MessageFields;
     use crate::{Row, ScanRange};
 
     const ID: ConversationId = ConversationId([9; 16]);
@@ -199,15 +200,16 @@ mod tests {
     fn message(envelope: &[u8], state: RevisionState) -> Vec<u8> {
         let sections = [(0, &b"first"[..]), (1, envelope)].into_iter();
         let attachments = [AttachmentId([3; 16])];
-        MessageRow::encode(
-            &MessageId([1; 16]),
-            TimeMs(5),
-            0,
-            0,
+        MessageRow::encode(MessageFields {
+            id: &MessageId([1; 16]),
+            time: TimeMs(5),
+            participant: 0,
+            purpose: 0,
             sections,
-            &attachments,
-            (&state, None),
-        )
+            attachments: &attachments,
+            revision_state: &state,
+            parent: None,
+        })
     }
 
     #[test]

@@ -170,7 +170,8 @@ pub fn revised(
 pub fn messages(
     view: &dyn StateView,
     id: &ConversationId,
-    (from, to): (Seq, Seq),
+    from: Seq,
+    to: Seq,
     backward: bool,
     rows_max: usize,
     bytes_max: usize,
@@ -271,7 +272,8 @@ pub fn next_closed_class(
 /// `after`.
 pub fn closed(
     view: &dyn StateView,
-    (tenant, class): (Kid, RetentionClass),
+    tenant: Kid,
+    class: RetentionClass,
     after: Option<&ClosedConversation>,
     rows_max: usize,
 ) -> Result<Vec<ClosedConversation>, Fault> {

@@ -12,7 +12,8 @@ use crate::invariant::checks::{Pass, Unchecked, part, related_row, row_exists};
 pub(crate) fn record(
     pass: &mut Pass,
     view: &dyn StateView,
-    (key, value): (&[u8], &[u8]),
+    key: &[u8],
+    value: &[u8],
     is_control: bool,
 ) -> Result<(), Unchecked> {
     let name = RecordName::from_key(key)?;

@@ -298,7 +298,7 @@ fn an_erasure_with_more_bytes_than_an_epoch_allows_ends_in_later_epochs() {
     let bytes = first_two
         .pages
         .iter()
-        .map(|page| page_bytes(&cluster, *page))
+        .map(|&(tree, index)| page_bytes(&cluster, tree, index))
         .sum();
     let bounded = plan(&cluster, &erased[..2], bytes);
     assert_eq!((bounded.keys, bounded.pages), (first_two.keys, first_two.pages));
@@ -338,15 +338,19 @@ fn a_full_rekey_ends_an_epoch_at_the_first_page_that_does_not_fit() {
         Reply::Done
     );
     let next = control::next_to_replace(&cluster.rows).expect("decodes");
-    let filled = (0..next.len()).filter(|at| page_bytes(&cluster, next[*at]) > 0);
+    let bytes_at = |at: usize| {
+        let (tree, index) = next[at];
+        page_bytes(&cluster, tree, index)
+    };
+    let filled = (0..next.len()).filter(|at| bytes_at(*at) > 0);
     let filled = Vec::from_iter(filled.take(2));
-    let bytes = page_bytes(&cluster, next[filled[0]]);
+    let bytes = bytes_at(filled[0]);
     let plan = keys.plan_epoch_within(&cluster.rows, Vec::new(), bytes);
     assert_eq!(plan.expect("plans").pages, next[..filled[1]]);
 }
 
-fn page_bytes(cluster: &Cluster, (tree, index): (u8, u32)) -> usize {
+fn page_bytes(cluster: &Cluster, tree: u8, index: u32) -> usize {
     let generation = control::page_generation(&cluster.rows, tree, index).expect("decodes");
-    let rows = control::leaf_rows(&cluster.rows, (tree, index, generation), None, 512);
+    let rows = control::leaf_rows(&cluster.rows, tree, index, generation, None, 512);
     rows.expect("reads").iter().map(|(_, sealed)| sealed.len()).sum()
 }

@@ -10,7 +10,7 @@ use crate::support::people::{new_subject, new_tenant};
 use crate::support::{Cluster, Rows, Seeded, keyring, tenant_id};
 
 /// Indexes an address as that of `owner`, from a row that also needs `key`.
-fn add(index: &SearchIndex, tenant: Kid, (owner, key): (Kid, Kid), address: &str) {
+fn add(index: &SearchIndex, tenant: Kid, owner: Kid, key: Kid, address: &str) {
     let table = index.table(tenant, Kind::People).expect("there is space");
     while table.read().may_extend(ShardRange::ALL) {
         let empty = Rows(Default::default());
@@ -48,9 +48,9 @@ fn no_epoch_is_attested_before_the_index_has_wiped_what_derives_from_its_erased_
     let [anna, bert, carl] =
         ["anna", "bert", "carl"].map(|name| new_subject(&mut cluster, &keys, &tenant_id(), name, entropy));
     let index = keys.start_search_index(&cluster.rows, entropy).unwrap();
-    add(index, tenant, (anna, anna), "anna@example.com");
-    add(index, tenant, (bert, anna), "bert@example.com");
-    add(index, tenant, (carl, carl), "carl@example.com");
+    add(index, tenant, anna, anna, "anna@example.com");
+    add(index, tenant, bert, anna, "bert@example.com");
+    add(index, tenant, carl, carl, "carl@example.com");
     let table = index.table(tenant, Kind::People).unwrap();
     let digest = index.digest(b"a query");
     drop(keys);

@@ -185,7 +185,7 @@ fn retained_row_of_an_erased_key_is_detected_in_both_trees() {
             let old = world.old();
             let page = world.replaced(tree);
             let keys = PageKeys::derive(&old.key(page));
-            let rows = control::leaf_rows(old.rows, (tree.tag(), page.index, 0), None, 99).expect("reads");
+            let rows = control::leaf_rows(old.rows, tree.tag(), page.index, 0, None, 99).expect("reads");
             let mut rows = rows.into_iter().map(|(tag, sealed)| {
                 let row = keys.open_row(REALM, page, RowTag(tag), &sealed);
                 row.expect("its own key opens it")

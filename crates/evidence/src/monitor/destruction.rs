@@ -361,13 +361,17 @@ impl DestructionStatus {
     }
 
     /// Reports a summary that understates its reliance on an operator's evidence.
-    pub(super) fn check_evidence_disclosed(&self, stated: (u64, u64)) -> Option<Problem> {
+    pub(super) fn check_evidence_disclosed(
+        &self,
+        unattested_before: u64,
+        on_evidence_before: u64,
+    ) -> Option<Problem> {
         let bounds = self
             .nodes
             .values()
             .map(|node| node.effective_unattested_before(self.version));
         let shown = bounds.fold((0, 0), |most, of| (most.0.max(of.0), most.1.max(of.1)));
-        let mut pairs = [(stated.0, shown.0), (stated.1, shown.1)].into_iter();
+        let mut pairs = [(unattested_before, shown.0), (on_evidence_before, shown.1)].into_iter();
         let (stated, shown) = pairs.find(|(stated, shown)| stated < shown)?;
         Some(Problem::HiddenEvidence { said: stated, shown })
     }

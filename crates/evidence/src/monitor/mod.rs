@@ -250,7 +250,7 @@ impl Monitor {
                 problems.extend(self.destruction.check_summary(destroyed_before, full_before));
                 problems.extend(
                     self.destruction
-                        .check_evidence_disclosed((silent_before, on_evidence_before)),
+                        .check_evidence_disclosed(silent_before, on_evidence_before),
                 );
             }
             Leaf::VersionRaised { version } => problems.extend(self.destruction.raise_version(version)),

@@ -32,7 +32,9 @@ impl Residency {
     pub(super) fn consume_approvals(
         &mut self,
         id: u64,
-        (site, spki_sha256, time_ms): (&str, [u8; 32], u64),
+        site: &str,
+        spki_sha256: [u8; 32],
+        time_ms: u64,
         approvers: Option<u64>,
     ) -> Result<Option<Approvals>, Contradiction> {
         let applies_to_new = |approval: &Approval| {

@@ -324,8 +324,14 @@ impl Residency {
         };
         let Some(known) = self.nodes.get(&id) else {
             let approvers = entry.get("judges").map(|_| entry.number("judges"));
-            let claims = (&*node.site, node.spki_sha256, node.admitted_ms);
-            node.verdicts = self.consume_approvals(id, claims, approvers.transpose()?)?;
+
+            node.verdicts = self.consume_approvals(
+                id,
+                &node.site,
+                node.spki_sha256,
+                node.admitted_ms,
+                approvers.transpose()?,
+            )?;
             self.nodes.insert(id, node);
             return Ok(());
         };

@@ -28,7 +28,7 @@ impl Residency {
         let spki_sha256 = entry.array("spki_sha256")?;
         let announced_ms = entry.number("time")?;
         let site = self.admitted(entry)?.site.clone();
-        let verdicts = self.consume_approvals(id, (&site, spki_sha256, announced_ms), Some(approvers))?;
+        let verdicts = self.consume_approvals(id, &site, spki_sha256, announced_ms, Some(approvers))?;
         let node = self.admitted(entry)?;
         node.key_changes.push(KeyChange {
             previous_spki_sha256: node.spki_sha256,

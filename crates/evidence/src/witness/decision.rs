@@ -139,7 +139,7 @@ impl Witness {
         if last.size == head.size && last.root != head.root {
             return Err(Refusal::Forked(last.size));
         }
-        verify_growth((last.size, &last.root), (head.size, &head.root), request.proof())
+        verify_growth(last.size, &last.root, head.size, &head.root, request.proof())
             .map_err(Refusal::Inconsistent)?;
         let cosignature = self.cosigner.cosign(checkpoint, time_s)?;
         Ok(Witnessed { head, cosignature })

@@ -14,7 +14,7 @@ const SITE: &str = "fr/par/par1";
 const ADMITTED: u64 = 4;
 
 /// Builds an approval of node 4's certificate in the name of `approver`, signed with the key of `signer`.
-fn approval_signed_by(signer: u64, approver: u64, (key, site, time): (u8, &str, u64)) -> String {
+fn approval_signed_by(signer: u64, approver: u64, key: u8, site: &str, time: u64) -> String {
     let certificate = base64(&[0xce; 32]);
     let spki = base64(&[key; 32]);
     let head = format!(r#"{{"candidate":4,"certificate":"{certificate}","node":{approver},"#);
@@ -24,7 +24,7 @@ fn approval_signed_by(signer: u64, approver: u64, (key, site, time): (u8, &str, 
 }
 
 fn approval(approver: u64) -> String {
-    approval_signed_by(approver, approver, (4, SITE, ADMITTED))
+    approval_signed_by(approver, approver, 4, SITE, ADMITTED)
 }
 
 /// Builds the admission of a node that needs approval from more than half of `approvers` nodes.
@@ -67,15 +67,21 @@ fn report_lists_the_approvers_of_a_node() {
 #[test]
 fn too_few_approvals_fail_the_report() {
     let admission = || admitted_of(3, 4);
-    let other = |what| vec![approval(1), approval_signed_by(2, 2, what), admission()];
+    let other = |key, site, time| {
+        vec![
+            approval(1),
+            approval_signed_by(2, 2, key, site, time),
+            admission(),
+        ]
+    };
     let late = ADMITTED + APPROVAL_VALIDITY_MS;
-    assert!(report(&after(other((4, SITE, late)))).is_ok());
+    assert!(report(&after(other(4, SITE, late))).is_ok());
     for (name, later_entries) in [
         ("one of three", vec![approval(1), admission()]),
         ("one of them twice", vec![approval(1), approval(1), admission()]),
-        ("another key", other((5, SITE, ADMITTED))),
-        ("another site", other((4, "fr/par/par2", ADMITTED))),
-        ("another day", other((4, SITE, late + 1))),
+        ("another key", other(5, SITE, ADMITTED)),
+        ("another site", other(4, "fr/par/par2", ADMITTED)),
+        ("another day", other(4, SITE, late + 1)),
         (
             "one is suspended",
             vec![approval(1), approval(2), suspended(2, 4), admission()],
@@ -105,7 +111,7 @@ fn too_few_approvals_fail_the_report() {
 
 #[test]
 fn approval_must_be_signed_by_its_node() {
-    let forged = approval_signed_by(1, 2, (4, SITE, ADMITTED));
+    let forged = approval_signed_by(1, 2, 4, SITE, ADMITTED);
     let error = refusal(vec![approval(1), forged.clone(), admitted_of(3, 4)]);
     let node = 2;
     let signature = AttestationError::Signature;
@@ -150,7 +156,7 @@ fn key_entry(role: &str, key: u8) -> String {
 
 #[test]
 fn a_node_changes_only_to_the_last_key_that_a_majority_approved() {
-    let approved = |approver, key| approval_signed_by(approver, approver, (key, SITE, 8));
+    let approved = |approver, key| approval_signed_by(approver, approver, key, SITE, 8);
     let announced = |key| vec![approved(1, key), approved(2, key), key_entry("announced", key)];
     let changed = |key| vec![key_entry("changed", key)];
     let history = |steps: &[Vec<String>]| [vec![admitted(4, SITE)], steps.concat()].concat();

@@ -140,7 +140,7 @@ async fn serve(dir: PathBuf, node: u64, faults: watch::Sender<LinkFaults>) {
         let (stream, from) = listener.accept().await.expect("accept a connection");
         while connections.try_join_next().is_some() {}
         // If the caller has already gone, there is nothing to forward.
-        if let Some(caller) = caller((from, (PROXY_IP, node_address.port()).into()), &conf) {
+        if let Some(caller) = caller(from, (PROXY_IP, node_address.port()).into(), &conf) {
             connections.spawn(connect(stream, node_address, [caller, node], faults.subscribe()));
         }
     }
@@ -184,7 +184,7 @@ impl Cluster {
             let node = *listeners.get(&to)?;
             let from = address(row.get(2)?)?;
             let is_open = row.get(3) == Some(&ESTABLISHED);
-            is_open.then(|| (from, (caller((from, to), &conf), node)))
+            is_open.then(|| (from, (caller(from, to, &conf), node)))
         };
         table.lines().filter_map(connection).collect()
     }
@@ -258,9 +258,9 @@ async fn forward(
     }
 }
 
-/// The node whose process owns the first end of a connection.
-fn caller(ends: (SocketAddr, SocketAddr), conf: &Path) -> Option<u64> {
-    let socket = format!("socket:[{}]", inode(ends)?);
+/// The node whose process owns the end `from` of a connection.
+fn caller(from: SocketAddr, to: SocketAddr, conf: &Path) -> Option<u64> {
+    let socket = format!("socket:[{}]", inode(from, to)?);
     let mut nodes = processes(conf).into_iter();
     nodes.find_map(|(node, process)| {
         let files = fs::read_dir(process.join("fd")).ok()?;
@@ -271,9 +271,9 @@ fn caller(ends: (SocketAddr, SocketAddr), conf: &Path) -> Option<u64> {
     })
 }
 
-/// Looks up the inode of a connection's first end in `/proc/net/tcp`. Connections to different addresses can
+/// Looks up the inode of a connection's end `from` in `/proc/net/tcp`. Connections to different addresses can
 /// have the same local port.
-fn inode((from, to): (SocketAddr, SocketAddr)) -> Option<String> {
+fn inode(from: SocketAddr, to: SocketAddr) -> Option<String> {
     let table = fs::read_to_string("/proc/net/tcp").expect("read /proc/net/tcp");
     table.lines().find_map(|row| {
         let row: Vec<&str> = row.split_ascii_whitespace().collect();

@@ -76,7 +76,7 @@ pub(super) fn fill(record: &Value, chat: &mut Chat, settings: &Settings) -> Resu
     let key = first_key(record);
     chat.title = title(record["title"].as_str(), record[key]["subject"].as_str());
     if record[key].is_object() {
-        let added = add_part(&record[key], (FIRST.to_owned(), created), is_alone, chat);
+        let added = add_part(&record[key], FIRST.to_owned(), created, is_alone, chat);
         added.map_err(|reason| reason.within(key))?;
     }
     let parts = fields::list(list.get(PARTS).unwrap_or(list), PARTS)?;
@@ -90,7 +90,7 @@ pub(super) fn fill(record: &Value, chat: &mut Chat, settings: &Settings) -> Resu
         let within = |reason: Malformed| reason.within(&format!("{PARTS}[{index}]"));
         let id = fields::required_id(part).map_err(within)?;
         let time = fields::required_time(part, "created_at", chat, settings).map_err(within)?;
-        add_part(part, (id, time), is_alone, chat).map_err(within)?;
+        add_part(part, id, time, is_alone, chat).map_err(within)?;
     }
     texts::count_unstored(record, &["custom_attributes"], chat);
     chat.updated_at = fields::time(&record["updated_at"], "updated_at", chat, settings).unwrap_or_default();
@@ -129,7 +129,8 @@ fn title(title: Option<&str>, subject: Option<&str>) -> String {
 /// `is_alone` states that the conversation has one contact.
 fn add_part(
     part: &Value,
-    (key, time): (String, Millis),
+    key: String,
+    time: Millis,
     is_alone: bool,
     chat: &mut Chat,
 ) -> Result<(), Malformed> {

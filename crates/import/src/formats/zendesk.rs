@@ -68,7 +68,7 @@ pub(super) fn fill(record: &Value, chat: &mut Chat, settings: &Settings) -> Resu
     first.add(scalar(unless_in("message", "msg")).unwrap_or_default());
     first.store(texts::visitors_turn("message".to_owned(), chat.created_at), chat)?;
     for (index, entry) in history.iter().enumerate() {
-        let added = add_entry(record, (index, entry), chat, settings);
+        let added = add_entry(record, index, entry, chat, settings);
         added.map_err(|reason| reason.within(&format!("history[{index}]")))?;
     }
     let last = chat.turns.last().and_then(|turn| turn.time);
@@ -84,7 +84,8 @@ pub(super) fn fill(record: &Value, chat: &mut Chat, settings: &Settings) -> Resu
 
 fn add_entry(
     record: &Value,
-    (index, entry): (usize, &Value),
+    index: usize,
+    entry: &Value,
     chat: &mut Chat,
     settings: &Settings,
 ) -> Result<(), Malformed> {

@@ -47,7 +47,10 @@ async fn propose_approval(shared: &Arc<NodeContext>, approval: NodeApproval) -> 
         return Ok(false);
     }
     // Releases that predate approvals could not apply one.
-    let claims = (&approval.spki_sha256, &*approval.site);
+    let claims = control::CertificateClaims {
+        spki_sha256: &approval.spki_sha256,
+        site: &approval.site,
+    };
     let approvers =
         control.with_view(|view| control::certificate_approvers(view, approval.candidate, claims))??;
     if approvers.is_none() || key_registration::ensure_registered(shared).await? != KeyRegistration::Own {

@@ -23,7 +23,8 @@ impl LocalReplicas {
     pub(super) async fn load(
         &self,
         groups: &Groups,
-        (id, nodes): (GroupId, &GroupReplicas),
+        id: GroupId,
+        nodes: &GroupReplicas,
         awaited: &mut u32,
     ) -> Result<(), NodeError> {
         let loaded = match nodes.is_recovering() {
@@ -56,7 +57,7 @@ impl LocalReplicas {
         let own = self.shared.config.node_id;
         let node = own_node(groups)?;
         let applied = |index| Ok(eunoe_raft::single_member_applied(index, own, node)?);
-        self.load_part((id, manifest.unwrap_or_default()), applied).await
+        self.load_part(id, manifest.unwrap_or_default(), applied).await
     }
 
     async fn recover(&self, groups: &Groups, id: GroupId, nodes: &GroupReplicas) -> ApiResult<()> {
@@ -69,7 +70,7 @@ impl LocalReplicas {
             let group = id;
             let version = nodes.version;
             reset_purged(groups, ReplicaReport { node, group, version }).await?;
-            self.load_part((id, manifest), |_| Ok(applied)).await?;
+            self.load_part(id, manifest, |_| Ok(applied)).await?;
         } else if !self
             .raft
             .replay_log(id, Arc::clone(&self.machine), applied)
@@ -85,14 +86,15 @@ impl LocalReplicas {
 
     async fn load_part(
         &self,
-        part: (GroupId, [u8; 32]),
+        group: GroupId,
+        manifest: [u8; 32],
         applied: impl FnOnce(u64) -> Result<Vec<u8>, Fault>,
     ) -> ApiResult<()> {
         let missing = || ApiError::precondition("NO_DESTINATION", "this node has no backup destination");
         self.backups
             .get()
             .ok_or_else(missing)?
-            .load_part(part, applied)
+            .load_part(group, manifest, applied)
             .await
     }
 }

@@ -148,7 +148,7 @@ impl LocalReplicas {
             }
             match (runs, loads && !must_delete) {
                 (true, _) => self.create(groups, id, &nodes).await?,
-                (false, true) => self.load(groups, (id, &nodes), awaited).await?,
+                (false, true) => self.load(groups, id, &nodes, awaited).await?,
                 (false, false) => self.delete(groups, id, deletes.then_some(nodes.version)).await?,
             }
             return Ok(false);

@@ -106,7 +106,7 @@ pub async fn recover(shared: &NodeContext, backups: Option<&Backups>, request: &
     } else if is_whole && request.choice == Choice::Furthest {
         return Ok(loading);
     }
-    let plan = plan(&groups, backups, (request, nodes), &candidates).await?;
+    let plan = plan(&groups, backups, request, nodes, &candidates).await?;
     let source = RecoverySource {
         survivor: plan.survivor,
         backup: plan
@@ -146,7 +146,8 @@ pub async fn recover(shared: &NodeContext, backups: Option<&Backups>, request: &
 async fn plan(
     groups: &Groups,
     backups: Option<&Backups>,
-    (request, nodes): (&Request, &GroupReplicas),
+    request: &Request,
+    nodes: &GroupReplicas,
     candidates: &Candidates,
 ) -> ApiResult<Plan> {
     let present = candidates.filter(|node| nodes.is_holder(node) && candidates.responds(node));

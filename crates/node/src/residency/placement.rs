@@ -44,7 +44,7 @@ pub(crate) async fn follow_members(
                 tracing::error!("stopped sending data to a sink: {over}");
             }
         }
-        check_role((shared.config.node_id, shared.config.recovery), &nodes, &recovery)?;
+        check_role(shared.config.node_id, shared.config.recovery, &nodes, &recovery)?;
         shared.directory.set_recovery_holders(recovery);
         update_directory(&shared, &control)?;
         if applied.changed().await.is_err() {
@@ -73,7 +73,8 @@ fn apply_policy(shared: &NodeContext, policy: Option<Policy>) -> Result<(), Node
 /// Checks that an admitted node's role matches its configuration. On a mismatch the node would wait
 /// indefinitely, for groups that it is never added to or for a root that it never receives.
 fn check_role(
-    (own, is_recovery): (NodeId, bool),
+    own: NodeId,
+    is_recovery: bool,
     nodes: &[NodeRow],
     recovery: &[NodeId],
 ) -> Result<(), NodeError> {
@@ -104,11 +105,14 @@ mod tests {
         let recovery = [NodeId(6)];
         // Node 7 has not been added yet.
         for valid in [(1, false), (6, true), (7, true), (7, false)] {
-            let own = (NodeId(valid.0), valid.1);
-            assert!(check_role(own, &nodes, &recovery).is_ok(), "{valid:?}");
+            let (id, is_recovery) = valid;
+            assert!(
+                check_role(NodeId(id), is_recovery, &nodes, &recovery).is_ok(),
+                "{valid:?}"
+            );
         }
         for (id, is_recovery) in [(1, true), (6, false)] {
-            let refused = check_role((NodeId(id), is_recovery), &nodes, &recovery);
+            let refused = check_role(NodeId(id), is_recovery, &nodes, &recovery);
             assert!(matches!(refused, Err(NodeError::OtherRole(was)) if was != is_recovery));
         }
     }

@@ -313,7 +313,9 @@ impl Source<'_> {
                     ExpiringItem::Bucket(key) => Some(key),
                     ExpiringItem::Closed(_) => None,
                 });
-                let page = group.with_view(|view| control::buckets(view, class, after, PAGE))??;
+                let (tenant, retention) = class;
+                let page =
+                    group.with_view(|view| control::buckets(view, tenant, retention, after, PAGE))??;
                 Ok(page.into_iter().map(ExpiringItem::Bucket).collect())
             }
             Self::Closed(group) => {

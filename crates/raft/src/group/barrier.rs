@@ -102,7 +102,8 @@ impl Barrier {
             quorum_check: ReadQuorumCheck::new(
                 group,
                 links.clone(),
-                (Arc::clone(&network.acknowledged), network.followers.clone()),
+                Arc::clone(&network.acknowledged),
+                network.followers.clone(),
                 timeout,
             ),
             links,
@@ -233,7 +234,9 @@ impl Confirmer {
             let vote = encode_stored_vote(&current_vote(&self.raft).await.ok_or(RoundError::Stopped)?);
             let answer = self.links.call(
                 to,
-                (self.group, CallKind::ReadPosition, vote),
+                self.group,
+                CallKind::ReadPosition,
+                vote,
                 Urgency::Now,
                 self.timeout,
             );

@@ -18,7 +18,8 @@ use crate::{Node, watch};
 /// Whenever this node leads with a joint configuration, tries to end it after each `delay`. A change that
 /// is still running holds `change_lock` and is left alone.
 pub(crate) async fn complete_interrupted_changes(
-    (group, raft): (GroupId, GroupRaft),
+    group: GroupId,
+    raft: GroupRaft,
     change_lock: Arc<Mutex<()>>,
     mut leadership: watch::Receiver<Leadership>,
     delay: Duration,

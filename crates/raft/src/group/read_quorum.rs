@@ -53,7 +53,8 @@ impl ReadQuorumCheck {
     pub(super) fn new(
         group: GroupId,
         links: Links,
-        (acknowledged, followers): (Arc<AckTracker>, Followers),
+        acknowledged: Arc<AckTracker>,
+        followers: Followers,
         timeout: Duration,
     ) -> Self {
         Self {
@@ -142,7 +143,7 @@ impl ReadQuorumCheck {
         let timeout = self.timeout;
         let call = self
             .links
-            .call(to, (self.group, CallKind::Heartbeat, body), Urgency::Now, timeout);
+            .call(to, self.group, CallKind::Heartbeat, body, Urgency::Now, timeout);
         let reply = tokio::time::timeout(timeout, call).map(move |answer| {
             let answer = answer.ok().and_then(Result::ok);
             let result = answer.and_then(|bytes| decode_append_result(&bytes).ok());

@@ -46,7 +46,7 @@ impl Leader {
         let links = Links::new(Arc::new(peers), TIMEOUT);
         let hints = Followers::new(crate::watch::Sender::default().subscribe(), links.demands());
         Self {
-            quorum_check: ReadQuorumCheck::new(GroupId(1), links, (Arc::default(), hints), TIMEOUT),
+            quorum_check: ReadQuorumCheck::new(GroupId(1), links, Arc::default(), hints, TIMEOUT),
             followers,
             contacted,
         }

@@ -46,8 +46,9 @@ where
     let in_flight = Arc::<InFlight>::default();
     let answers = match peer.links.opener(&link) {
         Some(open) => {
-            let group = (peer.group, peer.followers.clone());
-            let (substream, answers) = Substream::new(&link, group, input, Arc::clone(&in_flight));
+            let followers = peer.followers.clone();
+            let (substream, answers) =
+                Substream::new(&link, peer.group, followers, input, Arc::clone(&in_flight));
             open(substream);
             answers
         }

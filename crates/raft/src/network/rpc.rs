@@ -54,7 +54,7 @@ impl Peer {
         let call = match kind == CallKind::Heartbeat {
             true => self
                 .links
-                .call(to, (self.group, kind, body), Urgency::NextFrame, timeout),
+                .call(to, self.group, kind, body, Urgency::NextFrame, timeout),
             false => self.transport.call(to, self.group, kind, body, timeout),
         };
         // The transport should time out by itself. If it did not, openraft would wait indefinitely, as it has

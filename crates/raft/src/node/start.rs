@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use eunoe_core::Machine;
 use eunoe_store::{LogEngine, StateFactory};
-use eunoe_types::{Fault, GroupId};
+use eunoe_types::{Fault, GroupId, LogPosition};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use openraft::errors::Fatal;
@@ -26,6 +26,33 @@ use crate::tasks::TaskSet;
 use crate::types::{TypeConfig, Vote};
 use crate::usage::{UsageToken, UsageWaiter, usage_token};
 use crate::{GroupHandle, Leadership, Panicked, StartError, watch};
+
+/// A group's opened state, and the measures of its progress and of its log.
+struct GroupStorage {
+    state: Arc<dyn GroupState>,
+    snapshots: Arc<Snapshots>,
+    machine: Arc<dyn Machine>,
+    applied: watch::Receiver<Option<LogPosition>>,
+    meter: Arc<LogMeter>,
+}
+
+/// A group's running Raft instance.
+struct StartedRaft {
+    raft: GroupRaft,
+    network: Network,
+    leadership_tx: watch::Sender<Leadership>,
+    tombstone: Tombstone,
+}
+
+/// Tracks who still uses a group, so that it is not removed or reopened under them.
+struct Usage {
+    /// Held for as long as a handle of the group exists.
+    handles: UsageToken,
+    /// Waits for the log store and the state machine.
+    engines: UsageWaiter,
+    /// Waits for those and for the handles.
+    users: UsageWaiter,
+}
 
 type Failures = watch::Sender<Option<GroupFailure>>;
 type OpenedState = (Arc<dyn GroupState>, Arc<Snapshots>);
@@ -165,15 +192,25 @@ impl Starter {
         let raft = self
             .start_raft(network.clone(), log, state_machine, &tombstone)
             .await?;
-        let state = (state, snapshots, machine);
-        Ok(self.handle(
-            group,
-            (raft, leadership, network, tombstone),
+        let started = StartedRaft {
+            raft,
+            network,
+            leadership_tx: leadership,
+            tombstone,
+        };
+        let storage = GroupStorage {
             state,
+            snapshots,
+            machine,
             applied,
-            (meter, usage_waiter, handles, users),
-            failures,
-        ))
+            meter,
+        };
+        let usage = Usage {
+            handles,
+            engines: usage_waiter,
+            users,
+        };
+        Ok(self.handle(group, started, storage, usage, failures))
     }
 
     /// Runs a blocking open.
@@ -224,12 +261,17 @@ impl Starter {
     fn handle(
         &self,
         group: GroupId,
-        (raft, leadership_tx, network, tombstone): (GroupRaft, watch::Sender<Leadership>, Network, Tombstone),
-        (state, snapshots, machine): (Arc<dyn GroupState>, Arc<Snapshots>, Arc<dyn Machine>),
-        applied: watch::Receiver<Option<eunoe_types::LogPosition>>,
-        (meter, usage_waiter, usage, users): (Arc<LogMeter>, UsageWaiter, UsageToken, UsageWaiter),
+        started: StartedRaft,
+        storage: GroupStorage,
+        usage: Usage,
         failures: Failures,
     ) -> GroupHandle {
+        let StartedRaft {
+            raft,
+            network,
+            leadership_tx,
+            tombstone,
+        } = started;
         let config = &self.parts.config;
         // A round that outlasts the election timeout has lost its leader.
         let (barrier, confirmer) =
@@ -255,7 +297,8 @@ impl Starter {
         tasks.spawn(watch_group(group, raft.clone(), leadership_tx, failures));
         let change_lock = Arc::new(tokio::sync::Mutex::new(()));
         tasks.spawn(complete_interrupted_changes(
-            (group, raft.clone()),
+            group,
+            raft.clone(),
             Arc::clone(&change_lock),
             leadership.clone(),
             config.election_timeout_min,
@@ -274,25 +317,25 @@ impl Starter {
                 Arc::clone(&self.parts.observer),
             )),
             raft,
-            state,
-            snapshots,
-            machine,
-            applied,
+            state: storage.state,
+            snapshots: storage.snapshots,
+            machine: storage.machine,
+            applied: storage.applied,
             leadership,
             admission,
             change_lock,
             barrier,
-            meter,
+            meter: storage.meter,
             tasks,
-            usage_waiter,
+            usage_waiter: usage.engines,
             leader_contact,
             followers: network.followers,
             acknowledged: network.acknowledged,
             rounds: self.rounds.clone(),
             election_timeout_max: config.election_timeout_max,
             tombstone,
-            users: Arc::new(users),
-            _usage: usage,
+            users: Arc::new(usage.users),
+            _usage: usage.handles,
         };
         GroupHandle {
             inner: Arc::new(inner),

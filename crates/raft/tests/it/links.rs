@@ -14,7 +14,7 @@ fn frames(cluster: &MemCluster) -> u64 {
 }
 
 /// Writes until a read on `follower` makes no call of its own, and its entry has travelled in a frame.
-async fn until_linked(cluster: &MemCluster, (leader, follower): (u64, u64), number: &mut u64) {
+async fn until_linked(cluster: &MemCluster, leader: u64, follower: u64, number: &mut u64) {
     let counts = || {
         (
             frames(cluster),
@@ -41,7 +41,7 @@ async fn a_link_that_stops_answering_is_replaced() {
     let mut number = 0;
     let leader = cluster.leader().await;
     let follower = 1 + leader % 3;
-    until_linked(&cluster, (leader, follower), &mut number).await;
+    until_linked(&cluster, leader, follower, &mut number).await;
     // A link that sends during the cut never delivers anything again.
     cluster.isolate(follower);
     assert!(
@@ -52,7 +52,7 @@ async fn a_link_that_stops_answering_is_replaced() {
             .is_err()
     );
     cluster.net.heal();
-    until_linked(&cluster, (leader, follower), &mut number).await;
+    until_linked(&cluster, leader, follower, &mut number).await;
     cluster.assert_all_contain(0..number).await;
     cluster.shutdown().await;
 }

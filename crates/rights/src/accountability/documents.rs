@@ -197,7 +197,7 @@ impl AccountabilityService {
             policy_version: policy.map_or(0, |policy| policy.version),
             ..new
         };
-        self.store_document(tenant_id, (name, Expected::Absent), &document)
+        self.store_document(tenant_id, name, Expected::Absent, &document)
             .await?;
         Ok(document)
     }
@@ -227,8 +227,7 @@ impl AccountabilityService {
         let mut document = document.ok_or_else(|| ApiError::not_found("document_id", "no such document"))?;
         if document.revoke_time.is_none() {
             document.revoke_time = self.context.now();
-            self.store_document(tenant_id, (name, expected), &document)
-                .await?;
+            self.store_document(tenant_id, name, expected, &document).await?;
         }
         Ok(document)
     }
@@ -236,7 +235,8 @@ impl AccountabilityService {
     async fn store_document(
         &self,
         tenant_id: &TenantId,
-        (name, expected): (RecordName, Expected),
+        name: RecordName,
+        expected: Expected,
         document: &Document,
     ) -> ApiResult<()> {
         let tenant = name.owner;

@@ -53,8 +53,7 @@ impl Source {
         {
             let mut answer = None;
             if let Some(question) = &self.question {
-                answer =
-                    Box::pin(question.conversations(group, (owner, before), rows.max(CANDIDATES))).await?;
+                answer = Box::pin(question.conversations(group, owner, before, rows.max(CANDIDATES))).await?;
             }
             let rest = if let Some((candidates, rest)) = answer {
                 self.batch.extend(candidates.iter().map(|it| it.activity));

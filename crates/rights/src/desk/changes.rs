@@ -27,7 +27,15 @@ use crate::rights::policy::stale;
 const REOPEN_MARGIN_MS: u64 = 60_000;
 
 /// A tenant's conversation, and the purpose for which it is changed.
-pub type Target<'a> = (&'a TenantId, &'a ConversationName, &'a str);
+#[derive(Clone, Copy)]
+pub struct Target<'a> {
+    /// The tenant.
+    pub tenant: &'a TenantId,
+    /// The conversation.
+    pub name: &'a ConversationName,
+    /// The purpose of the call.
+    pub purpose: &'a str,
+}
 
 /// Converts the reply to an action.
 pub(super) fn done(reply: &Reply) -> ApiResult<()> {
@@ -41,7 +49,11 @@ impl DeskService {
     /// only limits access.
     pub(super) async fn changeable(
         &self,
-        (tenant, name, purpose): Target<'_>,
+        Target {
+            tenant,
+            name,
+            purpose,
+        }: Target<'_>,
         reader: &Reader,
         only_limits: bool,
     ) -> ApiResult<Arc<CachedConversation>> {
@@ -65,7 +77,7 @@ impl DeskService {
 
     async fn changed(
         &self,
-        (tenant, _, purpose): Target<'_>,
+        Target { tenant, purpose, .. }: Target<'_>,
         caller: &Caller,
         cached: &Arc<CachedConversation>,
         action: DeskAction<'_>,
@@ -108,7 +120,10 @@ impl DeskService {
     async fn try_reopen(&self, target: Target<'_>, caller: &Caller) -> ApiResult<ConversationView> {
         let cached = self.changeable(target, &Reader::Tenant, false).await?;
         let ConversationState::Closed(closed) = self.chat.rows(&cached.id).await?.head.state else {
-            return self.chat.changed_view(target.0, caller, &cached, target.2).await;
+            return self
+                .chat
+                .changed_view(target.tenant, caller, &cached, target.purpose)
+                .await;
         };
         let now = self.context.groups.clock().date()?;
         let control = self.context.groups.control();
@@ -151,7 +166,7 @@ impl DeskService {
     ) -> ApiResult<ConversationView> {
         let cached = self.changeable(target, &Reader::Tenant, false).await?;
         let kind = person.kind;
-        let (kid, sealed) = self.joiner(target, &cached, ("participant", person)).await?;
+        let (kid, sealed) = self.joiner(target, &cached, "participant", person).await?;
         self.changed(
             target,
             caller,
@@ -177,7 +192,7 @@ impl DeskService {
         let kind = ParticipantKind::Agent;
         let joiner = match agent {
             Some(subject) => Some(
-                self.joiner(target, &cached, ("assignee", Person { subject, kind }))
+                self.joiner(target, &cached, "assignee", Person { subject, kind })
                     .await?,
             ),
             None => None,
@@ -202,9 +217,10 @@ impl DeskService {
     /// Returns the key and encrypted reference of a person who joins. No key is created if they are refused.
     async fn joiner(
         &self,
-        (tenant, _, purpose): Target<'_>,
+        Target { tenant, purpose, .. }: Target<'_>,
         cached: &CachedConversation,
-        (field, mut person): (&str, Person),
+        field: &str,
+        mut person: Person,
     ) -> ApiResult<(Kid, Vec<u8>)> {
         let tenant = self.context.known_tenant(tenant).await?;
         let rules = self.gate.rules(cached.tenant())?;
@@ -261,7 +277,7 @@ impl DeskService {
         subject: &str,
     ) -> ApiResult<ConversationView> {
         let cached = self.changeable(target, &Reader::Tenant, true).await?;
-        let (_, kid) = self.participant_named(target.0, &cached.id, subject).await?;
+        let (_, kid) = self.participant_named(target.tenant, &cached.id, subject).await?;
         let is_visitor = self
             .chat
             .rows(&cached.id)

@@ -146,7 +146,9 @@ impl DeskService {
             let replaced = retry_conflicts(|| self.replace_first_title(&cached, &wanted, &stored));
             replaced.await.map_err(ApiError::after_the_effect)?;
         }
-        self.chat.changed_view(target.0, caller, &cached, target.2).await
+        self.chat
+            .changed_view(target.tenant, caller, &cached, target.purpose)
+            .await
     }
 
     /// Changes the details. If there is a new title, also returns it, and what is to replace the first one.
@@ -168,10 +170,10 @@ impl DeskService {
             &self.gate.obsolete_purposes(&rules, &cached, false)?,
         )
         .await?;
-        if change.only_if_unset && self.were_set(&cached, target.2, change, &stored).await? {
+        if change.only_if_unset && self.were_set(&cached, target.purpose, change, &stored).await? {
             return Ok((cached, None));
         }
-        let mut change = masked(change, Masking::of(&rules, [target.2]))?;
+        let mut change = masked(change, Masking::of(&rules, [target.purpose]))?;
         let mut old = merged(&stored);
         if change.only_if_unset {
             let journal = self.chat.journal(&cached);
@@ -199,7 +201,7 @@ impl DeskService {
             self.gate.admit(cached.tenant(), Growth::In(*id, added))?;
         }
         self.ledger
-            .note_conversation_change(target.0, caller, ChangeKind::Conversation, &cached)
+            .note_conversation_change(target.tenant, caller, ChangeKind::Conversation, &cached)
             .await?;
         let mut title = change.title.clone().map(|it| (it, String::new()));
         if title.is_some() && !records.supports(Capability::ValueJournal).await? {
@@ -209,8 +211,8 @@ impl DeskService {
                 return Ok((cached, title));
             }
         }
-        let record = self.details_record(&rules, &cached, target.2).await?;
-        let action = DeskAction::Write(self.details_writes(record, &stored, &change, &new)?);
+        let (name, keys) = self.details_record(&rules, &cached, target.purpose).await?;
+        let action = DeskAction::Write(self.details_writes(name, keys, &stored, &change, &new)?);
         match lost.is_empty() {
             false => {
                 let trace = Trace::Details(self.chat.journal(&cached), &lost);
@@ -250,7 +252,8 @@ impl DeskService {
     /// Returns the writes that apply a change to one record, so that all of them together are `new`.
     fn details_writes(
         &self,
-        (name, keys): (RecordName, Vec<Kid>),
+        name: RecordName,
+        keys: Vec<Kid>,
         stored: &[Opened<Details>],
         change: &UpdateConversationRequest,
         new: &Details,
@@ -318,7 +321,7 @@ impl DeskService {
         retry_conflicts(|| self.try_mark_read(target, &reader, subject, seq)).await?;
         let view = self
             .chat
-            .get_conversation(target.0, caller, target.1, target.2)
+            .get_conversation(target.tenant, caller, target.name, target.purpose)
             .await;
         view.map_err(ApiError::after_the_effect)
     }
@@ -331,17 +334,21 @@ impl DeskService {
         seq: Seq,
     ) -> ApiResult<()> {
         let cached = self.changeable(target, reader, false).await?;
-        let (number, kid) = self.participant_named(target.0, &cached.id, subject).await?;
+        let (number, kid) = self.participant_named(target.tenant, &cached.id, subject).await?;
         self.gate.permit(
             &*self.gate.rules(cached.tenant())?,
             Some(kid),
-            target.2,
+            target.purpose,
             Involvement::Mentioned,
         )?;
         let last = self.chat.rows(&cached.id).await?.head.last_seq;
         let viewer = self
             .gate
-            .viewer(&*self.context.known_tenant(target.0).await?, reader, &cached.id)
+            .viewer(
+                &*self.context.known_tenant(target.tenant).await?,
+                reader,
+                &cached.id,
+            )
             .await?;
         let sight = self
             .chat

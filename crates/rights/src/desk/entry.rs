@@ -119,16 +119,13 @@ impl DeskService {
     /// may not read it, or it is erased.
     pub(super) async fn admitted(
         &self,
-        (tenant, reader): (&Tenant, &Reader),
+        tenant: &Tenant,
+        reader: &Reader,
         id: &ConversationId,
         purpose: &str,
     ) -> ApiResult<Option<PermittedRead>> {
         match self.in_use(tenant, id).await? {
-            Some(cached) => {
-                self.gate
-                    .read_if_permitted((tenant, reader), cached, purpose)
-                    .await
-            }
+            Some(cached) => self.gate.read_if_permitted(tenant, reader, cached, purpose).await,
             None => Ok(None),
         }
     }
@@ -184,7 +181,7 @@ impl DeskService {
             return Ok(None);
         }
         let Some(read) = self
-            .admitted((&tenant, &inbox.reader), id, &filter.purpose)
+            .admitted(&tenant, &inbox.reader, id, &filter.purpose)
             .await?
             .filter(|read| !read.viewer().is_visitor)
         else {
@@ -216,8 +213,7 @@ impl DeskService {
             unread: 0,
         };
         let viewer = read.viewer().member.or(assignee.map(|(number, _)| number));
-        self.add_latest(&mut entry, (&read, visit.as_ref()), viewer)
-            .await?;
+        self.add_latest(&mut entry, &read, visit.as_ref(), viewer).await?;
         Ok(Some(entry))
     }
 
@@ -235,7 +231,8 @@ impl DeskService {
     pub(super) async fn add_latest(
         &self,
         entry: &mut InboxEntry,
-        (read, visit): (&PermittedRead, Option<&Arc<Visit>>),
+        read: &PermittedRead,
+        visit: Option<&Arc<Visit>>,
         viewer: Option<u32>,
     ) -> ApiResult<()> {
         let id = &read.conversation().id;

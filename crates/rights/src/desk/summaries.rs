@@ -1,7 +1,7 @@
 //! Lists a person's conversations as they see them, each with its preview and its unread messages.
 
 use eunoe_chat::call::caller::{Caller, Reader};
-use eunoe_chat::chat::activity::{self, Activity};
+use eunoe_chat::chat::activity;
 use eunoe_chat::chat::page_size::RESPONSE_BYTES_MAX;
 use eunoe_chat::storage::encrypted::EncryptedView;
 use eunoe_chat::wire::{bounded, page_size};
@@ -9,7 +9,7 @@ use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{ParticipantKind, Profile, Viewer};
 use eunoe_custody::Tenant;
 use eunoe_proto::desk::ListSummariesRequest;
-use eunoe_types::{TenantId, limits};
+use eunoe_types::{ConversationId, TenantId, TimeMs, limits};
 
 use super::DeskService;
 use super::entry::InboxEntry;
@@ -43,15 +43,13 @@ impl DeskService {
         let token = Some(request.page_token.as_str()).filter(|token| !token.is_empty());
         let mut activities = self
             .chat
-            .activities(&tenant, (&request.subject, &request.purpose), true, token)
+            .activities(&tenant, &request.subject, &request.purpose, true, token)
             .await?;
         let mut entries = Vec::new();
         let mut bytes = 0;
         while let Some(activity) = activities.pop() {
-            if let Some(entry) = self
-                .summary((&tenant, &person), caller, activity, request)
-                .await?
-            {
+            let (time, id) = activity;
+            if let Some(entry) = self.summary(&tenant, &person, caller, time, id, request).await? {
                 bytes += entry.conversation.response_bytes();
                 entries.push(entry);
             }
@@ -65,12 +63,14 @@ impl DeskService {
     /// Reads with the person's sight. The ledger names the caller.
     async fn summary(
         &self,
-        (tenant, person): (&Tenant, &Reader),
+        tenant: &Tenant,
+        person: &Reader,
         caller: &Caller,
-        (activity, id): Activity,
+        activity: TimeMs,
+        id: ConversationId,
         request: &ListSummariesRequest,
     ) -> ApiResult<Option<InboxEntry>> {
-        let Some(read) = self.admitted((tenant, person), &id, &request.purpose).await? else {
+        let Some(read) = self.admitted(tenant, person, &id, &request.purpose).await? else {
             return Ok(None);
         };
         let permitted = self.gate.permit_view(&read, self.chat.rows(&id).await?)?;
@@ -85,7 +85,7 @@ impl DeskService {
             preview: None,
             unread: 0,
         };
-        self.add_latest(&mut entry, (&read, visit.as_ref()), read.viewer().member)
+        self.add_latest(&mut entry, &read, visit.as_ref(), read.viewer().member)
             .await?;
         Ok(Some(entry))
     }

@@ -340,7 +340,7 @@ impl Watch {
             let tenant = desk.context.known_tenant(&self.inbox.tenant_id).await?;
             let purpose = &self.inbox.filter.purpose;
             if desk
-                .admitted((&tenant, &Reader::Tenant), &id, purpose)
+                .admitted(&tenant, &Reader::Tenant, &id, purpose)
                 .await?
                 .is_some()
             {

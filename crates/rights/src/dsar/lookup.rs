@@ -205,7 +205,7 @@ impl RequestService {
             }
             next = match rest.is_none_or(|rest| rest > from) {
                 true => rest,
-                false => self.scan_people(lookup, (from, &ids), &mut spent).await?,
+                false => self.scan_people(lookup, from, &ids, &mut spent).await?,
             };
         }
         Ok(String::new())
@@ -215,7 +215,8 @@ impl RequestService {
     async fn scan_people(
         &self,
         lookup: &mut Lookup,
-        (from, ids): (Kid, &[Vec<u8>]),
+        from: Kid,
+        ids: &[Vec<u8>],
         spent: &mut u64,
     ) -> ApiResult<Option<Kid>> {
         let mut rows = Rows::new(lookup.question.tenant, Collection::Attribute);

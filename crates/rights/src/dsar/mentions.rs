@@ -218,7 +218,7 @@ impl RequestService {
             } else {
                 BATCH.rows
             };
-            let Some(last) = self.scan_batch(scan.lookup, (&id, after, rows), is_first).await? else {
+            let Some(last) = self.scan_batch(scan.lookup, &id, after, rows, is_first).await? else {
                 return Ok(true);
             };
             (scan.spent, after) = (scan.spent + last.0.saturating_sub(after.0), last);
@@ -229,7 +229,9 @@ impl RequestService {
     async fn scan_batch(
         &self,
         lookup: &mut Lookup,
-        (id, after, rows): (&ConversationId, Seq, usize),
+        id: &ConversationId,
+        after: Seq,
+        rows: usize,
         with_details: bool,
     ) -> ApiResult<Option<Seq>> {
         let groups = &self.context.groups;

@@ -124,7 +124,7 @@ impl ErasureService {
         let tenant = self.context.known_tenant(tenant_id).await?;
         // Resolve the name against current state: another node may have assigned it a new key.
         self.context.keys.barrier().await?;
-        let order = Box::pin(self.order(&tenant, (tenant_id, caller), &mut request)).await?;
+        let order = Box::pin(self.order(&tenant, tenant_id, caller, &mut request)).await?;
         let target = order.request.target;
         let opening = self.commitment_opening(&tenant, &request.target, target)?;
         // Release the keys first: waiting for a quorum may take a long time.
@@ -164,7 +164,8 @@ impl ErasureService {
     async fn order<'a>(
         &self,
         tenant: &Tenant,
-        by: (&'a TenantId, &'a Caller),
+        tenant_id: &'a TenantId,
+        caller: &'a Caller,
         request: &mut ErasureRequest,
     ) -> ApiResult<Order<'a>> {
         let (mut same_name_keys, spellings) = self.keys_of_name(tenant, &mut request.target)?;
@@ -214,7 +215,7 @@ impl ErasureService {
         self.rights.with_deferred(Order {
             spellings,
             includes_others: request.includes_others,
-            by: Some(by),
+            by: Some((tenant_id, caller)),
             ..Order::new(cause, command)
         })
     }

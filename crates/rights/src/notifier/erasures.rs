@@ -123,12 +123,7 @@ impl Notifier {
                 ..Delivery::default()
             });
         }
-        self.put_deliveries(
-            &mut batch,
-            (tenant, &id),
-            unchanged(earlier.as_ref()),
-            &deliveries,
-        )?;
+        self.put_deliveries(&mut batch, tenant, &id, unchanged(earlier.as_ref()), &deliveries)?;
         records::propose(&self.context.groups, tenant, RightsAction::Write(batch)).await
     }
 
@@ -136,7 +131,8 @@ impl Notifier {
     fn put_deliveries(
         &self,
         batch: &mut WriteRecords,
-        (tenant, erasure): (Kid, &ErasureId),
+        tenant: Kid,
+        erasure: &ErasureId,
         expected: Expected,
         deliveries: &Deliveries,
     ) -> ApiResult<()> {
@@ -153,7 +149,8 @@ impl Notifier {
     pub(crate) fn settle(
         &self,
         batch: &mut WriteRecords,
-        (tenant, erasure): (Kid, &ErasureId),
+        tenant: Kid,
+        erasure: &ErasureId,
         outcome: &Delivery,
     ) -> ApiResult<Option<bool>> {
         let Some(mut read) = self
@@ -176,7 +173,7 @@ impl Notifier {
         }
         let name = Outbox::new(tenant, &outcome.recipient).event(TimeMs(deliveries.time_ms), &erasure.0);
         batch.writes.push(RecordWrite::delete(name, Expected::Any));
-        self.put_deliveries(batch, (tenant, erasure), expected, deliveries)?;
+        self.put_deliveries(batch, tenant, erasure, expected, deliveries)?;
         Ok(Some(true))
     }
 

@@ -51,7 +51,8 @@ fn transition(before: Option<PurposeState>, after: PurposeState) -> Option<Kind>
 /// Adds the events of one key's change of status.
 fn compare<'a>(
     events: &mut Events<'a>,
-    (rules, audience): (&Rules, &'a Audience),
+    rules: &Rules,
+    audience: &'a Audience,
     before: &Status,
     after: &Status,
 ) {
@@ -112,7 +113,7 @@ impl Notifier {
         let mut events = Events::new();
         let mut people = Vec::new();
         for (kid, before, after) in changes {
-            compare(&mut events, (&rules, &audience), before, after);
+            compare(&mut events, &rules, &audience, before, after);
             // The person comes first: their erasure includes their visitors, but not the reverse.
             if before != after || !after.visitors.is_empty() {
                 people.push((!after.person.is_empty(), *kid));

@@ -208,7 +208,7 @@ impl RightsService {
                     .update_notifications(&subject, purpose, &keys, source)
                     .await?,
             );
-            Loss::commit_attributes(journal(kid), (&lost, is_binding), writes).await?;
+            Loss::commit_attributes(journal(kid), &lost, is_binding, writes).await?;
             Ok(time)
         };
         let time = retry_conflicts(attempt).await?;
@@ -221,7 +221,7 @@ impl RightsService {
                 let writes = names
                     .map(|name| RecordWrite::delete(name, Expected::Any))
                     .collect();
-                Loss::commit_attributes(journal(other), (&lost, is_binding), writes).await
+                Loss::commit_attributes(journal(other), &lost, is_binding, writes).await
             };
             retry_conflicts(delete)
                 .await

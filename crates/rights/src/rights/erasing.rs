@@ -94,7 +94,7 @@ impl RightsService {
             Reply::Rejected(Rejection::Held) => return Ok(Err(Obstacle::Hold)),
             reply @ (Reply::Rejected(_) | Reply::Done | Reply::Keys(_)) => return Ok(Ok((reply, None))),
         };
-        Box::pin(self.follow_fence(order, (id, created), &people))
+        Box::pin(self.follow_fence(order, id, created, &people))
             .await
             .map_err(ApiError::after_the_effect)?;
         Ok(Ok((Reply::Erasure { id, created }, coverage.filter(|_| created))))
@@ -104,7 +104,8 @@ impl RightsService {
     async fn follow_fence(
         &self,
         order: &Order<'_>,
-        (id, created): (ErasureId, bool),
+        id: ErasureId,
+        created: bool,
         people: &PersonKeys,
     ) -> ApiResult<()> {
         self.cascade.fence_all(&id, &people.all()).await?;

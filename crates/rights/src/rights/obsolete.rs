@@ -59,7 +59,7 @@ pub(super) async fn delete_obsolete(
             for (name, row) in page {
                 let delete = RecordWrite::delete(name.clone(), Expected::Version(row.sealed.version));
                 // A restore derives from the status what is obsolete, but not what went ahead of an erasure.
-                if is_obsolete(records, sweep, named_by, (&name, &row)).await? {
+                if is_obsolete(records, sweep, named_by, &name, &row).await? {
                     writes.push(delete);
                 } else if is_attribute
                     && sweep
@@ -85,7 +85,7 @@ pub(super) async fn delete_obsolete(
                     tenant: sweep.tenant,
                     owner: kid,
                 };
-                Loss::commit_attributes(journal, (&lost, true), writes).await?;
+                Loss::commit_attributes(journal, &lost, true, writes).await?;
             }
         }
     }
@@ -96,7 +96,8 @@ async fn is_obsolete(
     records: Records<'_>,
     sweep: Sweep<'_>,
     named_by: NamedBy,
-    (name, row): (&RecordName, &StoredRecord),
+    name: &RecordName,
+    row: &StoredRecord,
 ) -> ApiResult<bool> {
     let purpose = match named_by {
         NamedBy::IdPrefix => name

@@ -40,7 +40,7 @@ impl RightsService {
     ) -> ApiResult<EditAck> {
         bounded("request_id", &input.request_id, 0, limits::REFERENCE_BYTES_MAX)?;
         let tenant = self.context.start_call(tenant_id).await?;
-        let (case, case_of) = self.case_with_keys((tenant_id, tenant), &input.case_id).await?;
+        let (case, case_of) = self.case_with_keys(tenant_id, tenant, &input.case_id).await?;
         let revision = Revision {
             masked: 0,
             case_of,

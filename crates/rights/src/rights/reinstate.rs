@@ -229,9 +229,9 @@ impl RightsService {
                 .await?;
             }
             if (self.context.groups.key_state(&kid)?).is_some_and(|key| key.kind == KeyKind::Subject.tag()) {
-                retry_conflicts(|| self.reconcile((&tenant_id, tenant), kid, work)).await?;
+                retry_conflicts(|| self.reconcile(&tenant_id, tenant, kid, work)).await?;
                 Box::pin(self.replay(&Subject::of_key(&tenant_id, tenant, kid), work)).await?;
-                Box::pin(self.join_reused_names((&tenant_id, tenant), kid)).await?;
+                Box::pin(self.join_reused_names(&tenant_id, tenant, kid)).await?;
             }
             // Another cancellation may have replaced the work meanwhile.
             self.change_job(tenant, kid, &|job| {
@@ -252,7 +252,8 @@ impl RightsService {
 
     async fn reconcile(
         &self,
-        (tenant_id, tenant): (&TenantId, Kid),
+        tenant_id: &TenantId,
+        tenant: Kid,
         kid: Kid,
         work: &Reinstatement,
     ) -> ApiResult<()> {
@@ -293,7 +294,7 @@ impl RightsService {
     }
 
     /// Joins a reinstated person and their visitors with the keys that their references got meanwhile.
-    async fn join_reused_names(&self, tenant: (&TenantId, Kid), kid: Kid) -> ApiResult<()> {
+    async fn join_reused_names(&self, tenant_id: &TenantId, tenant: Kid, kid: Kid) -> ApiResult<()> {
         self.context.barrier_of_all().await?;
         for old in Reach::Owned.of(&self.context.groups, &[kid])?.in_use {
             let reference = self.reference_of(old).await?;
@@ -301,12 +302,12 @@ impl RightsService {
                 continue;
             }
             let named = self.gate.resolve(
-                &*self.context.known_tenant(tenant.0).await?,
+                &*self.context.known_tenant(tenant_id).await?,
                 &reference,
                 Reach::Named,
             )?;
             for new in named.in_use.into_iter().filter(|new| *new != old) {
-                retry_conflicts(|| self.join(tenant, [old, new])).await?;
+                retry_conflicts(|| self.join(tenant_id, tenant, [old, new])).await?;
             }
         }
         Ok(())
@@ -314,7 +315,7 @@ impl RightsService {
 
     /// Makes two keys of one name one person, as a link does. They stay apart if one is a linked visitor and the other has
     /// links of its own, because a shared browser does not make two people one.
-    async fn join(&self, (tenant_id, tenant): (&TenantId, Kid), mut keys: [Kid; 2]) -> ApiResult<()> {
+    async fn join(&self, tenant_id: &TenantId, tenant: Kid, mut keys: [Kid; 2]) -> ApiResult<()> {
         self.context.keys.barrier().await?;
         if self.family(tenant, &keys[1..])?.person() != keys[1] {
             keys.reverse();

@@ -95,8 +95,7 @@ impl RightsService {
         let mut has_effect = false;
         match checked {
             Ok(creation) if creation.is_about_new_person() => {
-                match Box::pin(self.start_for_new_person((tenant_id, tenant), caller, creation, &choice))
-                    .await
+                match Box::pin(self.start_for_new_person(tenant_id, tenant, caller, creation, &choice)).await
                 {
                     Ok(Some(started)) => return Ok(started),
                     Ok(None) => {}
@@ -111,7 +110,7 @@ impl RightsService {
             Err(error) => return Err(error.within("conversation")),
         }
         let subject = new.participants[visitor].subject.clone();
-        let started = Box::pin(self.start_in_steps(tenant_id, caller, (new, subject), choice)).await;
+        let started = Box::pin(self.start_in_steps(tenant_id, caller, new, subject, choice)).await;
         started.map_err(|error| if has_effect { incomplete(error) } else { error })
     }
 
@@ -181,7 +180,8 @@ impl RightsService {
     /// Returns `None` if another call has given the person a status meanwhile.
     async fn start_for_new_person(
         &self,
-        (tenant_id, tenant): (&TenantId, Kid),
+        tenant_id: &TenantId,
+        tenant: Kid,
         caller: &Caller,
         mut creation: Creation,
         choice: &Choice,
@@ -252,7 +252,8 @@ impl RightsService {
         &self,
         tenant_id: &TenantId,
         caller: &Caller,
-        (new, subject): (NewConversation, String),
+        new: NewConversation,
+        subject: String,
         choice: Choice,
     ) -> ApiResult<Started> {
         let showing = RecordNoticeShownRequest {

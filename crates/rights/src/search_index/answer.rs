@@ -60,7 +60,7 @@ impl Indexer {
             (Kind::People, Some((_, id))) => {
                 let ids = identifying_ids(&*self.gate.rules(tenant)?);
                 table.write().select_attributes(ids.clone());
-                people(replica, &table, (&ids, &probe), Owners::new(id.kid(), rows)).await
+                people(replica, &table, &ids, &probe, Owners::new(id.kid(), rows)).await
             }
             (Kind::Conversations, before) => {
                 let listed = ActivityBefore { owner, before, rows };
@@ -135,7 +135,8 @@ async fn conversations(
 async fn people(
     replica: &Replica,
     table: &TenantIndex,
-    (ids, probe): (&[Vec<u8>], &Probe),
+    ids: &[Vec<u8>],
+    probe: &Probe,
     mut owners: Owners,
 ) -> Option<FindCandidatesResponse> {
     // Only a replica that has the shards learns of their changes.

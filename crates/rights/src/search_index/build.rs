@@ -166,9 +166,7 @@ impl Indexer {
         let mut contents = index.contents();
         let exists = replica.read(|view| match table.kind {
             Kind::Conversations => self.add_conversation(view, pending, &mut contents),
-            Kind::People => {
-                self.add_person(view, (tenant, pending.owner), locked.attributes(), &mut contents)
-            }
+            Kind::People => self.add_person(view, tenant, pending.owner, locked.attributes(), &mut contents),
         })?;
         let cost = BLOCK_COST + contents.terms();
         let block = contents.into_block(tenant, pending.owner, |kid| keys.is_fenced(kid));

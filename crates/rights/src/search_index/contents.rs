@@ -117,7 +117,8 @@ impl Indexer {
     pub(super) fn add_person(
         &self,
         view: &dyn StateView,
-        (tenant, owner): (Kid, Kid),
+        tenant: Kid,
+        owner: Kid,
         ids: &[Vec<u8>],
         contents: &mut Contents<'_>,
     ) -> ApiResult<bool> {

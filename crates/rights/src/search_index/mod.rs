@@ -97,7 +97,8 @@ impl Question {
     pub(crate) async fn conversations(
         &self,
         group: DataGroup<'_>,
-        (owner, before): (Kid, Option<Position>),
+        owner: Kid,
+        before: Option<Position>,
         rows: usize,
     ) -> ApiResult<Option<(Vec<Candidate>, Option<Position>)>> {
         let answer = self.ask(group, owner, before.map(at), rows).await?;

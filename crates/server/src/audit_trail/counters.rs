@@ -62,7 +62,7 @@ impl Counters {
     pub(super) fn take(&mut self) -> Vec<AuditEvent> {
         let counts = std::mem::take(&mut self.counts).into_iter();
         counts
-            .map(|(event, (first, last, count))| event.stored((first, last), count))
+            .map(|(event, (first, last, count))| event.stored(first, last, count))
             .collect()
     }
 }

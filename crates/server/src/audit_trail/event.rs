@@ -85,7 +85,7 @@ pub(super) struct Event {
 
 impl Event {
     /// Returns the stored form of `count` such calls.
-    pub(super) fn stored(self, (first, last): (TimeMs, TimeMs), count: u64) -> AuditEvent {
+    pub(super) fn stored(self, first: TimeMs, last: TimeMs, count: u64) -> AuditEvent {
         let who = self.credential;
         let hash = |hash: Option<[u8; 32]>| hash.map(Vec::from).unwrap_or_default().into();
         AuditEvent {

@@ -106,7 +106,9 @@ impl Trail {
     /// Starts to follow a call of the method with this path. Unless it is privileged, this does no further work.
     pub(crate) fn trace(
         self: &Arc<Self>,
-        (path, action, audit): (&str, &'static str, Audit),
+        path: &str,
+        action: &'static str,
+        audit: Audit,
         caller: &Arc<ClientIdentity>,
         token: Option<&str>,
     ) -> Arc<Trace> {

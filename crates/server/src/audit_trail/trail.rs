@@ -116,7 +116,7 @@ impl Trail {
     pub(super) fn start(&self, event: Event, now: TimeMs) -> u64 {
         let call = self.calls.fetch_add(1, Ordering::Relaxed);
         self.spool
-            .record(call, Change::Started(event.stored((now, TimeMs(0)), 1)));
+            .record(call, Change::Started(event.stored(now, TimeMs(0), 1)));
         call
     }
 
@@ -132,7 +132,7 @@ impl Trail {
             self.spool.record(call, Change::Counted(true));
         } else {
             self.spool
-                .record(call, Change::Ended(event.stored((started, self.now()), 1)));
+                .record(call, Change::Ended(event.stored(started, self.now(), 1)));
         }
         self.wake.notify_one();
     }

@@ -31,7 +31,8 @@ struct AbortableBody {
 pub(super) fn until(
     response: Response<Body>,
     end: BoxFuture<'static, Status>,
-    (check, trace): (Option<FrameCheck>, Option<Arc<Trace>>),
+    check: Option<FrameCheck>,
+    trace: Option<Arc<Trace>>,
 ) -> Response<Body> {
     response.map(|body| {
         let is_aborted = false;
@@ -119,7 +120,7 @@ mod tests {
 
     /// Returns the status that the stream ends with, or `None` while it continues.
     fn last_status(end: BoxFuture<'static, Status>) -> Option<Code> {
-        let mut body = until(Response::new(Body::new(IdleBody)), end, (None, None)).into_body();
+        let mut body = until(Response::new(Body::new(IdleBody)), end, None, None).into_body();
         let frame = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).now_or_never()?;
         let trailers = frame.unwrap().unwrap().into_trailers().unwrap();
         Some(Status::from_header_map(&trailers).unwrap().code())
@@ -136,7 +137,7 @@ mod tests {
                 }
             };
             let response = Response::new(Body::new("content".to_owned()));
-            let mut body = until(response, pending().boxed(), (Some(Box::new(check)), None)).into_body();
+            let mut body = until(response, pending().boxed(), Some(Box::new(check)), None).into_body();
             let frame = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).now_or_never();
             assert_eq!(frame.flatten().unwrap().unwrap().is_trailers(), is_refused);
         }

@@ -91,7 +91,7 @@ impl Chat {
                 origin_stored,
             })
         };
-        own::create((&self.service, caller, tenant), (request, None), create).await
+        own::create(&self.service, caller, tenant, request, None, create).await
     }
 
     async fn get(
@@ -126,7 +126,7 @@ impl Chat {
         let token = input::page_token(&request.page_token);
         let (page, next) = if request.by_activity {
             self.service
-                .list_conversations_by_activity(&tenant, &reader, (&subject, &purpose), size, token)
+                .list_conversations_by_activity(&tenant, &reader, &subject, &purpose, size, token)
                 .await?
         } else {
             self.service
@@ -219,7 +219,7 @@ impl Chat {
         let who = reader.reader()?;
         let message = self
             .service
-            .resolve_message((&tenant, &who), (&name, &purpose), message)
+            .resolve_message(&tenant, &who, &name, &purpose, message)
             .await?;
         let view = self
             .service
@@ -247,7 +247,7 @@ impl Chat {
         )?;
         let message = self
             .service
-            .resolve_message((&tenant, &Reader::Tenant), (&name, &purpose), message)
+            .resolve_message(&tenant, &Reader::Tenant, &name, &purpose, message)
             .await?;
         let edited = self
             .service
@@ -275,7 +275,7 @@ impl Chat {
         let reason = input::redaction(&request.request_id, request.reason)?;
         let message = self
             .service
-            .resolve_message((&tenant, &Reader::Tenant), (&name, &purpose), message)
+            .resolve_message(&tenant, &Reader::Tenant, &name, &purpose, message)
             .await?;
         let redacted = self
             .service
@@ -357,7 +357,10 @@ impl Chat {
             .await?;
         let faults = self.faults.clone();
         Ok(auth::until_expired(caller, events)
-            .map(move |item| item.map(tails::event).map_err(|error| to_status(&error, &faults)))
+            .map(move |item| {
+                let (event, position) = item.map_err(|error| to_status(&error, &faults))?;
+                Ok(tails::event(event, position))
+            })
             .boxed())
     }
 

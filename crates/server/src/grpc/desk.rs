@@ -8,10 +8,10 @@ use eunoe_cluster::env;
 use eunoe_cluster::health::Faults;
 use eunoe_proto::desk as proto;
 use eunoe_proto::desk::desk_service_server;
-use eunoe_rights::desk::DeskService;
 use eunoe_rights::desk::entry::InboxEntry;
 use eunoe_rights::desk::search::Hit;
 use eunoe_rights::desk::watch::InboxChanges;
+use eunoe_rights::desk::{DeskService, changes};
 use eunoe_types::{ConversationId, Seq, TenantId};
 use futures::StreamExt as _;
 
@@ -249,8 +249,12 @@ impl Target {
         })
     }
 
-    fn parts(&self) -> (&TenantId, &ConversationName, &str) {
-        (&self.tenant, &self.name, &self.purpose)
+    fn parts(&self) -> changes::Target<'_> {
+        changes::Target {
+            tenant: &self.tenant,
+            name: &self.name,
+            purpose: &self.purpose,
+        }
     }
 }
 

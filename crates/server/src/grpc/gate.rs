@@ -123,7 +123,7 @@ impl Gate {
         let connection = connection.map(|authenticated| &authenticated.identity);
         let mut verified = None;
         let mut caller = self
-            .caller(connection, (headers, path), &mut verified)
+            .caller(connection, headers, path, &mut verified)
             .map_err(|error| {
                 log_refusal(error.reason, &error.message);
                 refuse(
@@ -171,7 +171,9 @@ impl Gate {
         let trail = self.trail.as_ref()?;
         let (name, audit) = audit_of(path)?;
         Some(trail.trace(
-            (path, name, audit),
+            path,
+            name,
+            audit,
             caller,
             bearer(request.headers()).ok().flatten(),
         ))
@@ -191,7 +193,8 @@ impl Gate {
     fn caller(
         &self,
         connection: Option<&ClientConnection>,
-        (headers, path): (&HeaderMap, &str),
+        headers: &HeaderMap,
+        path: &str,
         verified: &mut Option<ClientIdentity>,
     ) -> ApiResult<Caller> {
         let certified = connection.and_then(|connection| connection.certified.as_ref());
@@ -349,7 +352,7 @@ where
                         None => revoked,
                     };
                     let end = end.map(move |error| to_status(&error, &faults)).boxed();
-                    result.map(|response| until(response, end, (check, audited)))
+                    result.map(|response| until(response, end, check, audited))
                 })
                 .boxed()
             }
@@ -420,7 +423,7 @@ mod tests {
         claims["where"] = "de".into();
         let token = format!("Bearer {}", world.token(&claims));
         let headers = HeaderMap::from_iter([(AUTHORIZATION, token.parse().unwrap())]);
-        let caller = gate.caller(Some(&connection), (&headers, ""), &mut None).unwrap();
+        let caller = gate.caller(Some(&connection), &headers, "", &mut None).unwrap();
         assert_eq!(caller.identity.role, Role::Subject);
         readers.count(&caller.recipients);
         assert_eq!(

@@ -37,8 +37,11 @@ pub(super) fn author(caller: &ClientIdentity, field: &str, author: &mut Particip
 /// Validates a new conversation of any caller, and passes it to `create`. The fields of its errors are within
 /// `parent`, if there is one.
 pub(super) async fn create<T, F: Future<Output = ApiResult<T>>>(
-    (chat, caller, tenant): (&ChatService, &ClientIdentity, &TenantId),
-    (mut request, parent): (CreateConversationRequest, Option<&str>),
+    chat: &ChatService,
+    caller: &ClientIdentity,
+    tenant: &TenantId,
+    mut request: CreateConversationRequest,
+    parent: Option<&str>,
     create: impl FnOnce(NewConversation) -> F,
 ) -> ApiResult<T> {
     let writer = chat.own_writer(tenant, &auth::accessor(caller)).await?;
@@ -59,7 +62,7 @@ pub(super) async fn create<T, F: Future<Output = ApiResult<T>>>(
             let agent = chat
                 .agent_of_token(&writer, caller.agent.as_deref(), caller.issued)
                 .await?;
-            Box::pin(chat.create_own(&writer, (new, agent), create)).await
+            Box::pin(chat.create_own(&writer, new, agent, create)).await
         }
         None => create(new).await,
     }

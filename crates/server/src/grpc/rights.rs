@@ -112,7 +112,7 @@ impl Rights {
             return Err(ApiError::invalid("conversation", "must be set"));
         };
         let start = |new| self.service.start_conversation(&tenant, &accessor, new, &body);
-        let started = own::create((&self.chat, &caller, &tenant), (new, Some("conversation")), start).await?;
+        let started = own::create(&self.chat, &caller, &tenant, new, Some("conversation"), start).await?;
         Ok(proto::StartConversationResponse {
             conversation: Some(convert::conversation(started.conversation)),
             created: started.created,

@@ -34,7 +34,7 @@ pub(super) fn request(request: proto::TailConversationRequest) -> ApiResult<Tail
     })
 }
 
-pub(super) fn event((event, position): (TailEvent, Position)) -> proto::TailConversationResponse {
+pub(super) fn event(event: TailEvent, position: Position) -> proto::TailConversationResponse {
     use proto::tail_conversation_response::Event;
     let event = match event {
         TailEvent::Message(message) => Event::Message(convert::message(*message)),
@@ -136,7 +136,7 @@ async fn change(
 
 fn feed_event(FeedEvent { id, item, leader }: FeedEvent, faults: &Faults) -> proto::SubscriptionEvent {
     let outcome = match item {
-        Ok(item) => Outcome::Tail(event(item)),
+        Ok((next, position)) => Outcome::Tail(event(next, position)),
         Err(error) => Outcome::Error(to_rpc_status(&error, faults)),
     };
     proto::SubscriptionEvent {

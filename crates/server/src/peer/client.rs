@@ -121,7 +121,8 @@ impl PeerCalls for PeerClient {
     async fn release_root(
         &self,
         from: NodeId,
-        (part, slot): (RootPart, Slot),
+        part: RootPart,
+        slot: Slot,
         boot_id: BootId,
         signer: &dyn TransferSigner,
         timeout: Duration,

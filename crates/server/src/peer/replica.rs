@@ -152,7 +152,8 @@ pub(super) fn serve_changes(
 /// Answers a request about a group, if the caller may join it. `refusal` is the error if `answer` returns nothing.
 pub(super) async fn serve_group<Q, A, F: Future<Output = Option<A>>>(
     directory: &PeerDirectory,
-    (group, request): (u32, Request<Q>),
+    group: u32,
+    request: Request<Q>,
     refusal: &'static str,
     answer: impl FnOnce(NodeId, Q) -> F,
 ) -> Result<Response<A>, Status> {

@@ -190,9 +190,10 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
     }
 
     async fn query(&self, request: Request<QueryRequest>) -> Result<Response<QueryResponse>, Status> {
-        let request = (request.get_ref().group, request);
+        let group = request.get_ref().group;
         serve_group(
             &self.directory,
+            group,
             request,
             "this node cannot answer the query",
             |_, it| self.handler.query(it),
@@ -211,9 +212,10 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         &self,
         request: Request<MeasureUsageRequest>,
     ) -> Result<Response<MeasureUsageResponse>, Status> {
-        let request = (request.get_ref().group, request);
+        let group = request.get_ref().group;
         serve_group(
             &self.directory,
+            group,
             request,
             "this node cannot measure the group",
             |_, it| self.handler.measure_usage(it),
@@ -225,9 +227,10 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         &self,
         request: Request<FindCandidatesRequest>,
     ) -> Result<Response<FindCandidatesResponse>, Status> {
-        let request = (request.get_ref().group, request);
+        let group = request.get_ref().group;
         serve_group(
             &self.directory,
+            group,
             request,
             "this node cannot search the group",
             |_, it| self.handler.find_candidates(it),
@@ -239,10 +242,14 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         &self,
         request: Request<UploadPartRequest>,
     ) -> Result<Response<UploadPartResponse>, Status> {
-        let request = (request.get_ref().group, request);
-        serve_group(&self.directory, request, "the upload failed", |from, it| {
-            self.handler.upload_part(from, it)
-        })
+        let group = request.get_ref().group;
+        serve_group(
+            &self.directory,
+            group,
+            request,
+            "the upload failed",
+            |from, it| self.handler.upload_part(from, it),
+        )
         .await
     }
 

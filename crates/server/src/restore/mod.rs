@@ -217,14 +217,15 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
     let vault = vaults::open(config, true)?;
     // Opening a vault does not require its token or key server, but the following steps do.
     vault.list().map_err(NodeError::from)?;
-    offline.start_incarnation(config, (keys.1, data.1), is_behind)?;
+    offline.start_incarnation(config, keys.1, data.1, is_behind)?;
     offline.record_ledger_gap(data.0.saved())?;
     let signer = Signer::new(config, &*vault, data_files::signing(&config.data_dir)?);
     offline.rekey(
         &old_root,
         &arena,
         &vault,
-        (&signer.map_err(NodeError::from)?, boot()?),
+        &signer.map_err(NodeError::from)?,
+        boot()?,
     )?;
     let source = context.options.spread.then(|| RestoreSource {
         name: data.0.header.name(),

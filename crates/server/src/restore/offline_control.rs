@@ -38,8 +38,12 @@ pub(super) struct OfflineControl {
 
 impl OfflineControl {
     /// Wraps a state whose last entry is at `index`, to continue with `node` as its only member.
-    pub(super) fn new(engine: RocksState, index: u64, node: (NodeId, Node)) -> Self {
-        Self { engine, index, node }
+    pub(super) fn new(engine: RocksState, index: u64, id: NodeId, node: Node) -> Self {
+        Self {
+            engine,
+            index,
+            node: (id, node),
+        }
     }
 
     /// Reopens the state of a node that was prepared earlier.
@@ -52,7 +56,7 @@ impl OfflineControl {
             spki_sha256: own.spki_sha256,
         };
         let applied = applied.ok_or_else(|| Fault::broken("the state of the control group is missing"))?;
-        Ok(Self::new(engine, applied.index, (own.node_id, node)))
+        Ok(Self::new(engine, applied.index, own.node_id, node))
     }
 
     /// Returns the control group's voters, before and after any membership change in progress. Until a
@@ -93,7 +97,8 @@ impl OfflineControl {
     pub(super) fn start_incarnation(
         &mut self,
         config: &Config,
-        (keys, data): ([u8; 32], [u8; 32]),
+        keys: [u8; 32],
+        data: [u8; 32],
         is_behind: bool,
     ) -> Result<(), RestoreError> {
         let own = config.member(config.node_id).ok_or(RestoreError::NotSingleNode)?;
@@ -167,7 +172,8 @@ impl OfflineControl {
         root: &RootKey,
         arena: &KeyArena,
         vault: &Vault,
-        (signer, boot): (&Signer, BootId),
+        signer: &Signer,
+        boot: BootId,
     ) -> Result<(), RestoreError> {
         let own = self.node.0;
         self.propose(&Command::RegisterKeys(signer.registration()).encode())?;
@@ -188,7 +194,7 @@ impl OfflineControl {
             epoch: epoch.epoch + 1,
             attempt: epoch.last_attempt,
         };
-        let slot = self.start_epoch(last, (vault, &sharing), boot)?;
+        let slot = self.start_epoch(last, vault, &sharing, boot)?;
         let plan = keys
             .plan_epoch(&self.view(), Vec::new())
             .map_err(NodeError::from)?;
@@ -215,7 +221,7 @@ impl OfflineControl {
         let share = ShareEpoch {
             attempt: slot.attempt,
             commitments,
-            log_key: next.map(|next| log_key::announce(keys.realm(), (keys.log_key(), next), slot.epoch)),
+            log_key: next.map(|next| log_key::announce(keys.realm(), keys.log_key(), next, slot.epoch)),
         };
         self.propose(&Command::ShareEpoch(share).encode())?;
         self.verify_rekey(&keys, arena, vault, slot)?;
@@ -248,7 +254,8 @@ impl OfflineControl {
     fn start_epoch(
         &mut self,
         last: Slot,
-        (vault, sharing): (&Vault, &Sharing),
+        vault: &Vault,
+        sharing: &Sharing,
         boot: BootId,
     ) -> Result<Slot, RestoreError> {
         // A vault with deferred deletion may still hold a share from an interrupted restore. That counts as
@@ -285,9 +292,9 @@ impl OfflineControl {
         let row = control::pending_root(&view, &epoch)?;
         let row = row.ok_or_else(|| Fault::broken("an attempt has no root"))?;
         let reconstructed = self.reconstruct(&row, arena, vault, slot)?;
-        let found = keys.verify_epoch(&view, &epoch, &reconstructed).and_then(|next| {
-            log_key::check(&view, keys.realm(), (keys.log_key(), next.as_ref()), slot.epoch)
-        });
+        let found = keys
+            .verify_epoch(&view, &epoch, &reconstructed)
+            .and_then(|next| log_key::check(&view, keys.realm(), keys.log_key(), next.as_ref(), slot.epoch));
         found.map_err(|error| match error {
             VerifyError::Wrong(what) => RestoreError::Damaged(what),
             VerifyError::Keyring(error) => NodeError::from(error).into(),

@@ -205,7 +205,8 @@ async fn load_control_state(
     Ok(OfflineControl::new(
         control,
         index,
-        (context.config.node_id, node.clone()),
+        context.config.node_id,
+        node.clone(),
     ))
 }
 

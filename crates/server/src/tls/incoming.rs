@@ -152,10 +152,12 @@ impl Acceptor<ClientConnection> {
                 .boxed()
         };
         Self::new(
-            (material, revocations),
+            material,
+            revocations,
             limits,
             !tokens,
-            (Arc::new(admit), Arc::new(eviction)),
+            Arc::new(admit),
+            Arc::new(eviction),
         )
     }
 }
@@ -182,10 +184,12 @@ impl Acceptor<PeerIdentity> {
             (directory.was_removed(&peer) || directory.admits(&peer)).then_some(peer)
         };
         Self::new(
-            (material, &revocations),
+            material,
+            &revocations,
             limits,
             true,
-            (Arc::new(admit), Arc::new(eviction)),
+            Arc::new(admit),
+            Arc::new(eviction),
         )
     }
 }
@@ -209,14 +213,17 @@ impl<I: ConnectionIdentity> Acceptor<I> {
     }
 
     fn new(
-        (material, revocations): (&TlsMaterial, &Revocations),
+        material: &TlsMaterial,
+        revocations: &Revocations,
         limits: HandshakeLimits,
         mandatory: bool,
-        (admit, eviction): (Admit<I>, EvictionSignal<I>),
+        admit: Admit<I>,
+        eviction: EvictionSignal<I>,
     ) -> Result<Self, TlsError> {
         Ok(Self {
             config: Arc::new(server_config(
-                (material, revocations),
+                material,
+                revocations,
                 &admit,
                 mandatory,
                 Vec::new(),
@@ -241,7 +248,8 @@ impl<I: ConnectionIdentity> Acceptor<I> {
         }
         let hints = self.material.current().clients.names();
         let config = server_config(
-            (&self.material, &self.revocations),
+            &self.material,
+            &self.revocations,
             &self.admit,
             self.is_certificate_required,
             hints,
@@ -259,7 +267,8 @@ impl<I: ConnectionIdentity> Acceptor<I> {
 }
 
 fn server_config<I: ConnectionIdentity>(
-    (material, revocations): (&TlsMaterial, &Revocations),
+    material: &TlsMaterial,
+    revocations: &Revocations,
     admit: &Admit<I>,
     mandatory: bool,
     hints: Vec<DistinguishedName>,
@@ -338,7 +347,7 @@ async fn accept<I: ConnectionIdentity>(
         let close = close.clone();
         let ready = ready.clone();
         handshakes.spawn(async move {
-            let handshake = acceptor.handshake(tcp, close, (permit, address_permit));
+            let handshake = acceptor.handshake(tcp, close, permit, address_permit);
             match tokio::time::timeout(limits.deadline, handshake).await {
                 // The server takes connections as they arrive. If it is dropped, so is this task.
                 Ok(Ok(connection)) => drop(ready.send(connection).await),
@@ -374,7 +383,8 @@ impl<I: ConnectionIdentity> Acceptor<I> {
         &self,
         tcp: TcpStream,
         close: CancellationToken,
-        (permit, address_permit): (OwnedSemaphorePermit, AddressPermit),
+        permit: OwnedSemaphorePermit,
+        address_permit: AddressPermit,
     ) -> io::Result<TlsConnection<I>> {
         tcp.set_nodelay(true)?;
         let (stream, chain, binding) = match self.is_plain(&tcp).await? {

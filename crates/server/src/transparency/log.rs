@@ -202,7 +202,7 @@ impl Audit for TransparencyLog {
         // (docs/design/erasure.md, rule R17).
         policy.verify(&signed).map_err(|_| AuditError::NotCosigned)?;
         let sha256 = *policy.sha256();
-        let receipt = self.read(move |view| receipts::assemble(view, (&erasure, &entries), &signed, sha256));
+        let receipt = self.read(move |view| receipts::assemble(view, &erasure, &entries, &signed, sha256));
         match receipt.await? {
             Ok(receipt) => match eunoe_evidence::verify(&receipt, &policy, RequesterProof::default()) {
                 // Under this policy, a node without an attestation has destroyed nothing, whatever evidence

@@ -70,7 +70,8 @@ pub(super) fn entries(view: &dyn StateView, id: &ErasureId) -> Result<Option<Ent
 /// Assembles a receipt from these entries at a checkpoint, if they are sufficient.
 pub(super) fn assemble(
     view: &dyn StateView,
-    (id, entries): (&ErasureId, &Entries),
+    id: &ErasureId,
+    entries: &Entries,
     signed: &SignedCheckpoint,
     policy_sha256: [u8; 32],
 ) -> Result<Result<Receipt, AssembleError>, Fault> {

@@ -108,8 +108,10 @@ fn check_texts(facts: &Facts<'_>, found: &mut Vec<Violation>) {
         if let Some(edited) = edited {
             check_single_text(
                 facts,
-                (edit.seq, edited.number),
-                (edit.text, call),
+                edit.seq,
+                edited.number,
+                edit.text,
+                call,
                 &mut by_number,
                 found,
             );
@@ -119,7 +121,7 @@ fn check_texts(facts: &Facts<'_>, found: &mut Vec<Violation>) {
         let seq = sighting.row.seq;
         match sighting.row.content {
             Content::Edited(number, text) => {
-                check_single_text(facts, (seq, number), (text, sighting.call), &mut by_number, found);
+                check_single_text(facts, seq, number, text, sighting.call, &mut by_number, found);
                 let first = requested.get(&(seq, text));
                 if first.is_none_or(|call| call.started > sighting.seen) {
                     let what = format!("{text} at position {seq} of {}", facts.chat);
@@ -137,14 +139,15 @@ fn check_texts(facts: &Facts<'_>, found: &mut Vec<Violation>) {
 
 fn check_single_text<'h>(
     facts: &Facts<'_>,
-    edit: (Seq, u32),
-    (text, call): (Text, &'h Call),
+    seq: Seq,
+    number: u32,
+    text: Text,
+    call: &'h Call,
     by_number: &mut BTreeMap<(Seq, u32), (Text, &'h Call)>,
     found: &mut Vec<Violation>,
 ) {
-    let (known, other) = *by_number.entry(edit).or_insert((text, call));
+    let (known, other) = *by_number.entry((seq, number)).or_insert((text, call));
     if known != text {
-        let (seq, number) = edit;
         let what = format!("edit {number} at position {seq} of {}", facts.chat);
         found.push(Violation::new(Kind::PositionConflict, what, &[other, call]));
     }

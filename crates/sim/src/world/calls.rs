@@ -18,13 +18,29 @@ const STREAM_ITEMS: usize = 4_096;
 /// Maximum number of upload pieces in flight. The connection accepts no more until one has arrived.
 const WINDOW: usize = 4;
 
+/// The direction in which packets travel.
+#[derive(Clone, Copy)]
+pub(crate) struct Route {
+    pub(crate) from: Host,
+    pub(crate) to: Host,
+}
+
+impl Route {
+    fn reversed(self) -> Self {
+        Self {
+            from: self.to,
+            to: self.from,
+        }
+    }
+}
+
 type ReplySender<T> = oneshot::Sender<Result<T, TransportError>>;
 
-/// Calls the process on `to` and runs `serve` there. Fails with `Unreachable` if there is no process, and
+/// Calls the process at the end of the route and runs `serve` there. Fails with `Unreachable` if there is no process, and
 /// with `Broken` if it exits during the call.
 pub(super) async fn call<T, S>(
     net: &Net,
-    route: (Host, Host),
+    route: Route,
     timeout: Duration,
     serve: S,
 ) -> Result<T, TransportError>
@@ -39,12 +55,12 @@ where
 }
 
 /// Like [`call`], but without a timeout. If a packet is lost, it waits until the caller gives up.
-async fn call_untimed<T, S>(net: &Net, (from, to): (Host, Host), serve: S) -> Result<T, TransportError>
+async fn call_untimed<T, S>(net: &Net, route: Route, serve: S) -> Result<T, TransportError>
 where
     T: Send + 'static,
     S: FnOnce(&Process) -> BoxFuture<'static, T> + Send + 'static,
 {
-    match net.blocked_call(from, to) {
+    match net.blocked_call(route.from, route.to) {
         Some(Blocked::Refused) => {
             tokio::time::sleep(Duration::from_millis(1)).await;
             return Err(TransportError::Unreachable);
@@ -54,7 +70,7 @@ where
     }
     let (answer, answered) = oneshot::channel();
     let back = net.clone();
-    net.send(from, to, move |process| match process {
+    net.send(route.from, route.to, move |process| match process {
         Some(process) => {
             let serving = serve(process);
             let answer = Arc::new(Mutex::new(Some(answer)));
@@ -62,22 +78,22 @@ where
             process.runtime.spawn(async move {
                 let result = serving.await;
                 if let Some(answer) = answer.lock().unwrap_or_else(PoisonError::into_inner).take() {
-                    reply(&back, (to, from), answer, Ok(result));
+                    reply(&back, route.reversed(), answer, Ok(result));
                 }
             });
         }
-        None => reply(&back, (to, from), answer, Err(TransportError::Unreachable)),
+        None => reply(&back, route.reversed(), answer, Err(TransportError::Unreachable)),
     });
     answered.await.unwrap_or(Err(TransportError::Broken))
 }
 
 fn reply<T: Send + 'static>(
     net: &Net,
-    (from, to): (Host, Host),
+    route: Route,
     answer: ReplySender<T>,
     result: Result<T, TransportError>,
 ) {
-    net.send(from, to, move |_| {
+    net.send(route.from, route.to, move |_| {
         // The caller may have given up.
         let _gone = answer.send(result);
     });
@@ -108,7 +124,7 @@ impl<T> Drop for InletGuard<T> {
 /// pulled only when a permit is available.
 async fn forward<T: Send + 'static>(
     net: Net,
-    (from, to): (Host, Host),
+    route: Route,
     mut items: impl Stream<Item = T> + Send + Unpin + 'static,
     window: Option<Arc<Semaphore>>,
     into: Inlet<T>,
@@ -126,7 +142,7 @@ async fn forward<T: Send + 'static>(
             return;
         }
         let into = Arc::clone(&into);
-        net.send_after(from, to, &mut last, move |_| {
+        net.send_after(route.from, route.to, &mut last, move |_| {
             let mut end = into.lock().unwrap_or_else(PoisonError::into_inner);
             // A receiver that is too slow or gone gets no more items, so a stream never has gaps.
             if end.as_ref().is_some_and(|end| end.try_send(item).is_err()) {
@@ -136,7 +152,7 @@ async fn forward<T: Send + 'static>(
         });
     }
     // The end marker follows the last item.
-    net.send_after(from, to, &mut last, move |_| {
+    net.send_after(route.from, route.to, &mut last, move |_| {
         ended.store(true, Ordering::Relaxed);
         drop(guard);
     });
@@ -145,11 +161,11 @@ async fn forward<T: Send + 'static>(
 /// A response stream that may break.
 type Responses<A> = BoxStream<'static, Result<A, TransportError>>;
 
-/// Opens a stream to the process on `to`, whose responses arrive as they are produced. The process may refuse
+/// Opens a stream to the process at the end of the route, whose responses arrive as they are produced. The process may refuse
 /// it with an error.
 pub(super) async fn open<Q, A, E, S>(
     net: &Net,
-    (from, to): (Host, Host),
+    route: Route,
     timeout: Duration,
     requests: BoxStream<'static, Q>,
     serve: S,
@@ -169,12 +185,12 @@ where
     let opened = Arc::clone(&response_inlet);
     let completed = Ended::default();
     let ended = Arc::clone(&completed);
-    let accepted = call(net, (from, to), timeout, move |process| {
+    let accepted = call(net, route, timeout, move |process| {
         let runtime = process.runtime.clone();
         let serving = serve(process, request_receiver);
         boxed(async move {
             let answers = serving.await?;
-            runtime.spawn(forward(back, (to, from), answers, None, opened, ended));
+            runtime.spawn(forward(back, route.reversed(), answers, None, opened, ended));
             Ok(())
         })
     })
@@ -182,7 +198,7 @@ where
     if let Err(refusal) = accepted {
         return Ok(Err(refusal));
     }
-    let pump = pump(net, (from, to), requests, None, request_inlet);
+    let pump = pump(net, route, requests, None, request_inlet);
     let open = (InletGuard(response_inlet), pump);
     let answers = receiving(response_receiver).map(move |answer| {
         let _held = &open;
@@ -197,7 +213,7 @@ where
 /// Forwards items while the handle is held. The receiver does not learn whether the stream ended normally.
 fn pump<T: Send + 'static>(
     net: &Net,
-    route: (Host, Host),
+    route: Route,
     items: BoxStream<'static, T>,
     window: Option<Arc<Semaphore>>,
     into: Inlet<T>,
@@ -216,10 +232,10 @@ fn receiving<T: Send + 'static>(mut receiver: mpsc::Receiver<T>) -> BoxStream<'s
     futures::stream::poll_fn(move |context| receiver.poll_recv(context)).boxed()
 }
 
-/// Sends a stream to the process on `to` and awaits its result. The caller must apply a timeout.
+/// Sends a stream to the process at the end of the route and awaits its result. The caller must apply a timeout.
 pub(super) async fn upload<Q, T, S>(
     net: &Net,
-    route: (Host, Host),
+    route: Route,
     items: BoxStream<'static, Q>,
     serve: S,
 ) -> Result<T, TransportError>
@@ -256,8 +272,11 @@ mod tests {
     fn an_upload_is_pulled_no_faster_than_it_is_delivered() {
         let runtime = settings::runtime();
         let net = Net::new(1, Coverage::default());
-        let route = (Host(1), Host(2));
-        for host in [route.0, route.1] {
+        let route = Route {
+            from: Host(1),
+            to: Host(2),
+        };
+        for host in [route.from, route.to] {
             let process = Process {
                 replies: Arc::default(),
                 runtime: runtime.handle().clone(),

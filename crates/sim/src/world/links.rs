@@ -26,7 +26,7 @@ use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tokio::time::Instant;
 
-use super::calls::{boxed, call, open, ready, upload};
+use super::calls::{Route, boxed, call, open, ready, upload};
 use super::coverage::Event;
 use super::net::{Host, Net, Process};
 
@@ -71,8 +71,11 @@ impl Links {
         Self { net, own }
     }
 
-    fn route(&self, to: NodeId) -> (Host, Host) {
-        (Host(self.own.0), Host(to.0))
+    fn route(&self, to: NodeId) -> Route {
+        Route {
+            from: Host(self.own.0),
+            to: Host(to.0),
+        }
     }
 
     /// Calls the node in the process on `to`. Returns `none` if the process has no node.
@@ -310,7 +313,8 @@ impl PeerCalls for Links {
     async fn release_root(
         &self,
         from: NodeId,
-        (part, slot): (RootPart, Slot),
+        part: RootPart,
+        slot: Slot,
         boot_id: BootId,
         signer: &dyn TransferSigner,
         timeout: Duration,

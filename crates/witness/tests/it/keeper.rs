@@ -21,10 +21,10 @@ fn log_key(origin: &str) -> LogKey {
 }
 
 fn request(origin: &str, old: u64, new: u64, extensions: Vec<String>) -> AddCheckpoint {
-    request_by(&log_key(origin), (old, new), extensions)
+    request_by(&log_key(origin), old, new, extensions)
 }
 
-fn request_by(log: &LogKey, (old, new): (u64, u64), extensions: Vec<String>) -> AddCheckpoint {
+fn request_by(log: &LogKey, old: u64, new: u64, extensions: Vec<String>) -> AddCheckpoint {
     let leaves: Vec<Hash> = (0..new).map(|index| leaf_hash(&index.to_be_bytes())).collect();
     let root = root_at(&leaves[..], new).unwrap();
     let origin = log.verifier().name().as_str();
@@ -140,18 +140,18 @@ fn only_the_new_key_is_accepted_after_a_log_key_change() {
     let next = LogKey::from_seed(name("a"), &[2; 32]).unwrap();
     let logs = [keys(&["a"]), vec![next.verifier().clone()]].concat();
     let mut store = WitnessStore::open(dir.path(), name("w"), logs).unwrap();
-    let mut refused = |log: &LogKey, sizes| {
-        let outcome = store.decide(&request_by(log, sizes, Vec::new()), TIME_S);
+    let mut refused = |log: &LogKey, old, new| {
+        let outcome = store.decide(&request_by(log, old, new, Vec::new()), TIME_S);
         let Ok(Outcome::Refused { refusal, .. }) = outcome else {
             panic!("{outcome:?}");
         };
         refusal
     };
-    let refusal = refused(&log_key("a"), (3, 4));
+    let refusal = refused(&log_key("a"), 3, 4);
     assert!(matches!(refusal, Refusal::Signature(_)), "{refusal}");
     // The log continues from the head that was cosigned under the previous key.
-    assert_eq!(refused(&next, (0, 4)), Refusal::OtherSize(3));
-    let cosigned = store.decide(&request_by(&next, (3, 4), Vec::new()), TIME_S);
+    assert_eq!(refused(&next, 0, 4), Refusal::OtherSize(3));
+    let cosigned = store.decide(&request_by(&next, 3, 4, Vec::new()), TIME_S);
     assert!(matches!(cosigned, Ok(Outcome::Cosigned(_))), "{cosigned:?}");
 }
 

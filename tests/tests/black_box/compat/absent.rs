@@ -122,12 +122,12 @@ pub(super) async fn assert_revocations_and_a_deferred_share_survive(release: Rel
     data.open_directories(&[1, 3]).await;
     for node in [1, 3] {
         let endpoint = &data.cluster.context("platform", "demo", Some(node)).endpoints[0];
-        assert_revoked(&data.cluster, &old, endpoint, (&revoked, &stolen)).await;
+        assert_revoked(&data.cluster, &old, endpoint, &revoked, &stolen).await;
     }
 
     data.return_to_copy().await;
     let node = data.restore(&[1, 3]).await;
-    assert_revoked(&data.cluster, &old, &node.endpoint(), (&revoked, &stolen)).await;
+    assert_revoked(&data.cluster, &old, &node.endpoint(), &revoked, &stolen).await;
 }
 
 async fn revocations(operator: &Cli) -> Value {
@@ -135,7 +135,7 @@ async fn revocations(operator: &Cli) -> Value {
 }
 
 /// The node lists the revocations, and refuses the stolen key but not another.
-async fn assert_revoked(cluster: &Cluster, cli: &Cli, endpoint: &str, (expected, stolen): (&Value, &Caller)) {
+async fn assert_revoked(cluster: &Cluster, cli: &Cli, endpoint: &str, expected: &Value, stolen: &Caller) {
     let operator = cli.with(&format!("--role operator --endpoint {endpoint}"));
     assert_eq!(revocations(&operator).await, *expected);
     let address = listener(cluster, endpoint);

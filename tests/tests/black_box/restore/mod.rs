@@ -166,7 +166,7 @@ async fn e6_backup_from_before_an_erasure_restores_all_but_the_erased_person() {
     assert_eq!(reason(&refused), "OTHER_INCARNATION");
 
     auditor.assert_follows_restore(&world, &new).await;
-    assert_nodes_can_join(&world, &new, &client, (&anna, &bert)).await;
+    assert_nodes_can_join(&world, &new, &client, &anna, &bert).await;
 }
 
 /// An auditor who monitors the transparency log across a restore.
@@ -285,7 +285,7 @@ async fn restore_from_two_vaults(world: &World, data: &str) -> NewNode {
 }
 
 /// Asserts that nodes can join a restored cluster and that erasures reach DESTROYED there, as in any cluster.
-async fn assert_nodes_can_join(world: &World, new: &NewNode, client: &Client, (anna, bert): (&str, &str)) {
+async fn assert_nodes_can_join(world: &World, new: &NewNode, client: &Client, anna: &str, bert: &str) {
     let operator = new.client(&world.cluster, "operator", "").await;
     let mut others = [6, 7].map(|id| NewNode::configure(&world.cluster, id, &[new]));
     for other in &mut others {

@@ -104,7 +104,7 @@ impl Node {
 
     /// Calls a method with markers, and returns the message of its error.
     async fn call(&self, method: &MethodDescriptor, role: &str, country: &str) -> String {
-        let token = self.issuer.token_in(MARKER, (role, MARKER), country);
+        let token = self.issuer.token_in(MARKER, role, MARKER, country);
         let caller = Caller {
             authorization: Some(format!("Bearer {token}")),
             ..Caller::default()
@@ -249,7 +249,7 @@ async fn every_method_leaves_its_events_and_no_marker() {
 async fn release_a_hold(node: &Node) -> Value {
     let shop = Tenant::with_policy(&node.cluster, "shop").await;
     shop.chat("anna").await;
-    let token = shop.write("token", &node.issuer.token_in("shop", ("dpo", "dora"), "de"));
+    let token = shop.write("token", &node.issuer.token_in("shop", "dpo", "dora", "de"));
     let hold = shop
         .run("hold place --subject anna --ground legal-claims --review 2099-01-01")
         .await["hold"]

@@ -32,7 +32,7 @@ async fn a_shop_issues_no_dpo_and_two_issuers_make_no_two_people() {
     crate::erasure::create_chat(&platform, "anna").await;
     let erase = async |(name, issuer, _): &(&str, Issuer, String), person: &str| {
         let any = cluster.context("platform", TENANT, None);
-        let token = issuer.token_from(name, ("dpo", person));
+        let token = issuer.token_from(name, "dpo", person);
         let client = connect(Context::with_token(
             any.endpoints,
             any.ca,

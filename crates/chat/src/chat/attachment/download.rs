@@ -119,7 +119,7 @@ impl ChatService {
         if author.kind == ParticipantKind::Visitor && self.cipher.is_erased(&id, &author.sealed)? {
             return Err(ApiError::erased());
         }
-        self.gate.permit_attachment(read, (&message, &author), stored)
+        self.gate.permit_attachment(read, &message, &author, stored)
     }
 }
 

@@ -241,7 +241,7 @@ impl ChatService {
                 let subject = &new.participants[0].subject;
                 let is_new = found.kids[0].is_none();
                 let (kid, id) = self
-                    .principal_keys(&tenant, (subject, is_new), grants, name)
+                    .principal_keys(&tenant, subject, is_new, grants, name)
                     .await?;
                 (Some(kid), id)
             }
@@ -267,7 +267,8 @@ impl ChatService {
     async fn principal_keys(
         &self,
         tenant: &Tenant,
-        (subject, is_new): (&str, bool),
+        subject: &str,
+        is_new: bool,
         grants: &[Vec<u8>],
         name: &[u8],
     ) -> ApiResult<(Kid, ConversationId)> {
@@ -308,7 +309,7 @@ impl ChatService {
         } = creation;
         let tenant = self.same_tenant(tenant_id, tenant_kid)?;
         let (operation, encrypted) = self
-            .encode_creation(&tenant, &id, (&new, retention), (principal, &kids))
+            .encode_creation(&tenant, &id, &new, retention, principal, &kids)
             .await?;
         // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
@@ -385,8 +386,10 @@ impl ChatService {
         &self,
         tenant: &Tenant,
         id: &ConversationId,
-        (new, retention): (&NewConversation, RetentionClass),
-        (principal, kids): (Option<Kid>, &[Kid]),
+        new: &NewConversation,
+        retention: RetentionClass,
+        principal: Option<Kid>,
+        kids: &[Kid],
     ) -> ApiResult<(Vec<u8>, EncryptedConversation)> {
         let key = self.cipher.keys_of_conversation(id).await?.key.newest();
         let mut refs = vec![key, tenant.key().newest()];

@@ -64,12 +64,7 @@ impl Default for Allowances {
 }
 
 impl Allowances {
-    pub(super) fn of(
-        &self,
-        (tenant, subject): (Kid, &str),
-        limits: &TokenWrites,
-        is_agent: bool,
-    ) -> Allowance {
+    pub(super) fn of(&self, tenant: Kid, subject: &str, limits: &TokenWrites, is_agent: bool) -> Allowance {
         let full = || Ok::<_, std::convert::Infallible>(Arc::new(Mutex::new([Instant::now(); 3])));
         let Ok(full_at) = self
             .people
@@ -137,7 +132,7 @@ mod tests {
     async fn an_allowance_is_per_person_and_refills_evenly() {
         let all = Allowances::default();
         let limits = TokenWrites::default();
-        let of = |subject, is_agent| all.of((Kid([1; 16]), subject), &limits, is_agent);
+        let of = |subject, is_agent| all.of(Kid([1; 16]), subject, &limits, is_agent);
         let taken = |subject, is_agent| {
             (0..2_000)
                 .take_while(|_| of(subject, is_agent).take(Kind::Writes, 1).is_ok())

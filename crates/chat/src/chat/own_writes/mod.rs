@@ -111,9 +111,9 @@ impl ChatService {
         };
         self.gate
             .respell(&tenant, &rules, "author.subject", &mut subject)?;
-        let allowance =
-            self.allowances
-                .of((tenant.key().kid(), &subject), limits, caller.role == Role::Agent);
+        let allowance = self
+            .allowances
+            .of(tenant.key().kid(), &subject, limits, caller.role == Role::Agent);
         allowance.take(Kind::Writes, 1)?;
         Ok(Some(OwnWriter {
             tenant: name.clone(),
@@ -231,7 +231,8 @@ impl ChatService {
     pub async fn create_own<T, F: Future<Output = ApiResult<T>>>(
         &self,
         writer: &OwnWriter,
-        (mut new, agent): (NewConversation, Option<String>),
+        mut new: NewConversation,
+        agent: Option<String>,
         create: impl FnOnce(NewConversation) -> F,
     ) -> ApiResult<T> {
         new.purposes

@@ -137,7 +137,7 @@ impl ChatService {
                 .await?;
             // Release the keys first: waiting for a quorum may take a long time.
             drop((tenant, keys));
-            let operation = self.edit_operation(&cached, &target, (id, &input), &sections, attachments)?;
+            let operation = self.edit_operation(&cached, &target, id, &input, &sections, attachments)?;
             let entry = Entry::Rectification(target.row.id, target.row.revision_state.edits() + 1);
             let trace = match input.author.is_none() || sections.iter().any(|it| target.lacks_owner(&it.refs))
             {
@@ -173,7 +173,9 @@ impl ChatService {
                 erased: self.cipher.is_erased_meanwhile(&sections).await?,
                 withheld: self.gate.is_withheld_meanwhile(
                     &cached,
-                    (target.author, target.is_by_visitor, target.row.purpose),
+                    target.author,
+                    target.is_by_visitor,
+                    target.row.purpose,
                     sections.iter().map(|section| &section.refs),
                 )?,
             });
@@ -248,7 +250,8 @@ impl ChatService {
         &self,
         cached: &CachedConversation,
         target: &EditTarget,
-        (id, input): (MessageId, &Revision),
+        id: MessageId,
+        input: &Revision,
         sections: &'a [EncryptedSection],
         attachments: Vec<AttachmentLink>,
     ) -> ApiResult<Operation<'a>> {

@@ -22,8 +22,10 @@ impl ChatService {
     /// Returns what identifies the message in the state. The message may not exist.
     pub async fn resolve_message(
         &self,
-        (tenant, reader): (&TenantId, &Reader),
-        (name, purpose): (&ConversationName, &str),
+        tenant: &TenantId,
+        reader: &Reader,
+        name: &ConversationName,
+        purpose: &str,
         message: MessageName,
     ) -> ApiResult<MessageRef> {
         let reference = match message {

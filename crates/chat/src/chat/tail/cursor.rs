@@ -160,7 +160,7 @@ impl Cursor {
     }
 
     /// Takes the answer of the read that was started.
-    pub(super) fn take(&mut self, (news, keys): (News, ConversationKeys)) -> ApiResult<Option<Unsent>> {
+    pub(super) fn take(&mut self, news: News, keys: ConversationKeys) -> ApiResult<Option<Unsent>> {
         self.listener.learn(&keys);
         self.watched().note_visitor();
         if keys.has_more {

@@ -394,7 +394,7 @@ impl Feed {
     fn take_answer(&mut self, id: u64, answer: Answer) -> Option<Unsent> {
         let cursor = self.cursors.get_mut(&id)?;
         let taken = match answer {
-            Answer::News(news) => cursor.take(news),
+            Answer::News((news, keys)) => cursor.take(news, keys),
             Answer::Postponed => {
                 cursor.postpone();
                 Ok(None)

@@ -161,7 +161,8 @@ impl Subscriber {
         let head = sight.shown(head.map_or(Seq(0), |head| head.last_seq));
         let (last, position) = self.start(
             request.start,
-            (&sight, read.conversation().recovery),
+            &sight,
+            read.conversation().recovery,
             head,
             revisions,
         )?;
@@ -212,7 +213,8 @@ impl Subscriber {
     fn start(
         &self,
         start: TailStart,
-        (sight, recovery): (&Sight, u32),
+        sight: &Sight,
+        recovery: u32,
         head: Seq,
         revisions: u64,
     ) -> ApiResult<(Seq, Option<Position>)> {
@@ -224,7 +226,7 @@ impl Subscriber {
             )),
             TailStart::After(seq) => Ok((seq, None)),
             TailStart::Position(token) => self
-                .resume(&token, (sight, recovery), head, revisions)
+                .resume(&token, sight, recovery, head, revisions)
                 .map(|at| (at.seq, Some(at))),
         }
     }
@@ -232,7 +234,8 @@ impl Subscriber {
     fn resume(
         &self,
         token: &str,
-        (sight, recovery): (&Sight, u32),
+        sight: &Sight,
+        recovery: u32,
         head: Seq,
         revisions: u64,
     ) -> ApiResult<Position> {

@@ -53,7 +53,7 @@ pub(crate) fn run(global: &Global, args: &DisproofArgs) -> Result<(), Failure> {
     }
     if let Some(dir) = &args.against.log {
         let signed = read_checkpoint(dir)?;
-        read_log((dir, &args.policy), &signed, |index, _, entry| {
+        read_log(dir, &args.policy, &signed, |index, _, entry| {
             scan_entry(&mut scanner, index, entry)
         })?;
     }

@@ -58,7 +58,7 @@ impl Authority {
         let name = format!("node-{id}");
         let key = create_key(&self.dir.join(key_name(&name)))?;
         let hosts = ["localhost", "127.0.0.1"];
-        let cert = self.signer.sign_node(&key, (id, site), &hosts, VALIDITY)?;
+        let cert = self.signer.sign_node(&key, id, site, &hosts, VALIDITY)?;
         files::write(&self.dir.join(cert_name(&name)), &cert, Access::Public)?;
         Ok(pin(&key))
     }

@@ -32,7 +32,8 @@ const USEFUL_VOTERS: usize = 5;
 pub(super) async fn run(
     output: Output,
     dir: &Path,
-    location: (Option<String>, Option<Ipv4Addr>),
+    site: Option<String>,
+    host: Option<Ipv4Addr>,
     is_learner: bool,
     timeout: Duration,
 ) -> Result<(), Failure> {
@@ -46,7 +47,7 @@ pub(super) async fn run(
     for removed in listed.iter().filter(|node| node.state() == NodeState::Removed) {
         cluster.forget(removed.id);
     }
-    let node = cluster.prepare_node(&layout, location)?;
+    let node = cluster.prepare_node(&layout, site, host)?;
     let mut children = Children::default();
     children.start(&layout, &cluster, &node).await?;
     let admitted = admit(&layout, &client, &mut children, &node, timeout).await;

@@ -263,7 +263,7 @@ impl Cluster {
             .map(|(id, addresses)| {
                 let site = named.next().cloned().unwrap_or_else(|| default_site(*id));
                 let addresses = with_host(hosts.next(), addresses);
-                Node::create(&authority, (*id, site), &addresses, false, ids.clone())
+                Node::create(&authority, *id, site, &addresses, false, ids.clone())
             })
             .collect::<Result<_, _>>()?;
         let cluster = Self {
@@ -300,7 +300,8 @@ impl Cluster {
     pub(super) fn prepare_node(
         &mut self,
         layout: &Layout,
-        (site, host): (Option<String>, Option<Ipv4Addr>),
+        site: Option<String>,
+        host: Option<Ipv4Addr>,
     ) -> Result<Node, Failure> {
         let id = self.nodes.iter().map(|node| node.id).max().unwrap_or(0) + 1;
         let authority = Authority::open(&layout.tls(), &self.realm)?;
@@ -308,7 +309,7 @@ impl Cluster {
         let mut knows: Vec<u64> = self.admitted().map(|node| node.id).collect();
         knows.push(id);
         let site = site.unwrap_or_else(|| default_site(id));
-        let node = Node::create(&authority, (id, site), &addresses, true, knows)?;
+        let node = Node::create(&authority, id, site, &addresses, true, knows)?;
         self.nodes.push(node.clone());
         self.write(layout)?;
         Ok(node)
@@ -346,7 +347,8 @@ impl Cluster {
 impl Node {
     fn create(
         authority: &Authority,
-        (id, site): (u64, String),
+        id: u64,
+        site: String,
         addresses: &[String],
         join: bool,
         knows: Vec<u64>,
@@ -394,7 +396,7 @@ mod tests {
         assert_eq!(cluster.policy, "EEA");
         assert_eq!(cluster.nodes[1].site, "no/osl/osl1");
         let later = cluster
-            .prepare_node(&layout, (Some("ax/mhq/mhq1".to_owned()), None))
+            .prepare_node(&layout, Some("ax/mhq/mhq1".to_owned()), None)
             .unwrap();
         assert_eq!(later.site, "ax/mhq/mhq1");
         // The sites of an existing cluster cannot be changed.
@@ -413,7 +415,7 @@ mod tests {
         options.hosts.push(Ipv4Addr::new(10, 0, 0, 2));
         let mut cluster = Cluster::open_or_create(&layout, &options).unwrap();
         let host = Some(Ipv4Addr::new(10, 0, 0, 3));
-        cluster.prepare_node(&layout, (None, host)).unwrap();
+        cluster.prepare_node(&layout, None, host).unwrap();
         for (node, id) in cluster.nodes.iter().zip(1..) {
             for address in [&node.client, &node.peer, &node.admin] {
                 assert!(address.starts_with(&format!("10.0.0.{id}:")), "{address}");
@@ -475,9 +477,9 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let layout = Layout::at(dir.path()).unwrap();
         let mut cluster = Cluster::open_or_create(&layout, &nodes(1)).unwrap();
-        let abandoned = cluster.prepare_node(&layout, (None, None)).unwrap();
+        let abandoned = cluster.prepare_node(&layout, None, None).unwrap();
         let (_, mut cluster) = Layout::existing(dir.path()).unwrap();
-        let node = cluster.prepare_node(&layout, (None, None)).unwrap();
+        let node = cluster.prepare_node(&layout, None, None).unwrap();
         assert_eq!((abandoned.id, node.id), (2, 3));
         assert_eq!((node.join, node.admitted), (true, false));
         assert_eq!(node.knows, [1, 3]);

@@ -169,7 +169,7 @@ pub(crate) async fn run(global: &Global, arguments: DevArgs) -> Result<(), Failu
         }
         Some(DevCommand::Token(token)) => issuer::run(global, &dir, &token),
         Some(DevCommand::AddNode { site, host, learner }) => {
-            grow::run(global.output, &dir, (site, host), learner, timeout).await
+            grow::run(global.output, &dir, site, host, learner, timeout).await
         }
     }
 }

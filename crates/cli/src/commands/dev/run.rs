@@ -56,7 +56,7 @@ async fn start_and_serve(
     // Reload, because some nodes may have learned on start-up that they were removed.
     let (_, cluster) = Layout::existing(layout.root())?;
     let ready = published::write(layout, &cluster)?;
-    announce(output, (layout, &cluster), &ready, detach)?;
+    announce(output, layout, &cluster, &ready, detach)?;
     if detach {
         return Ok(());
     }
@@ -111,7 +111,8 @@ async fn start(
 
 fn announce(
     output: Output,
-    (layout, cluster): (&Layout, &Cluster),
+    layout: &Layout,
+    cluster: &Cluster,
     ready: &Ready,
     detach: bool,
 ) -> Result<(), Failure> {

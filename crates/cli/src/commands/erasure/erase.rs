@@ -102,7 +102,9 @@ async fn run(
     let saved = save_ticket(
         options.ticket.as_deref(),
         requested.ticket.as_deref(),
-        (client.tenant(), &target, &requested.erasure.id),
+        client.tenant(),
+        &target,
+        &requested.erasure.id,
     );
     let linked = options
         .ticket
@@ -150,13 +152,15 @@ fn nonce(path: &Path) -> Result<[u8; 32], Failure> {
 fn save_ticket(
     file: Option<&Path>,
     ticket: Option<&str>,
-    expected: (&str, &Target, &str),
+    tenant: &str,
+    target: &Target,
+    erasure: &str,
 ) -> Result<(), Failure> {
     match (file, ticket) {
         (None, _) => Ok(()),
         (Some(path), Some(ticket)) => {
             files::write(path, ticket, Access::Private)?;
-            check_ticket(ticket, expected)
+            check_ticket(ticket, tenant, target, erasure)
         }
         (Some(_), None) => Err(Failure::local(
             "the erasure is in progress, but there is no ticket: its key is already gone, or the \
@@ -181,7 +185,7 @@ fn save_linked(path: &Path, tickets: &[String]) -> Result<(), Failure> {
 /// Checks that a ticket belongs to this tenant, target and erasure. Another person's ticket would be just as
 /// genuine, but would open the receipt for their erasure. Whether the ticket opens a commitment can be
 /// checked only with the receipt, which contains the realm.
-fn check_ticket(ticket: &str, (tenant, target, erasure): (&str, &Target, &str)) -> Result<(), Failure> {
+fn check_ticket(ticket: &str, tenant: &str, target: &Target, erasure: &str) -> Result<(), Failure> {
     let ticket = Ticket::parse(ticket.as_bytes()).map_err(|error| unproved("ticket", &error))?;
     let reference = ticket.reference();
     let is_of_target = match target {
@@ -384,7 +388,7 @@ mod tests {
             (&tenant, ID, ticket("acme", b""), None),
             (&tenant, ID, ticket("acme", b"visitor/7"), Some(3)),
         ] {
-            let saved = save_ticket(Some(&file), Some(&received), ("acme", target, id));
+            let saved = save_ticket(Some(&file), Some(&received), "acme", target, id);
             assert_eq!(saved.err().map(|failure| failure.exit_code()), code, "{received}");
             assert_eq!(files::read(&file).unwrap(), received);
         }

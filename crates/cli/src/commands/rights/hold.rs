@@ -129,7 +129,7 @@ pub(crate) async fn run(global: &Global, command: HoldCommand) -> Result<(), Fai
                 .iter_mut()
                 .for_each(|it| it.hold_ids.retain(|id| !id.eq_ignore_ascii_case(&hold)));
             let json = object([("hold", hold.clone().into()), ("released", true.into())]);
-            print_with(global, (json, format!("{hold}  released")), erasures.iter())
+            print_with(global, json, format!("{hold}  released"), erasures.iter())
         }
         HoldCommand::List => {
             let holds = client.list_holds(ListHoldsRequest::default()).await?.holds;
@@ -142,7 +142,7 @@ pub(crate) async fn run(global: &Global, command: HoldCommand) -> Result<(), Fai
             }
             holds.iter().try_for_each(|hold| {
                 let own = erasures.iter().filter(|it| it.hold_ids.contains(&hold.id));
-                print_with(global, (hold_json(hold), hold_text(hold)), own)
+                print_with(global, hold_json(hold), hold_text(hold), own)
             })
         }
         HoldCommand::Deferred { tickets } => deferred::print(global, &client, tickets.as_deref()).await,
@@ -163,7 +163,8 @@ async fn deferred_erasures(global: &Global, client: &Client) -> Vec<DeferredEras
 /// Prints a result with the erasures that its hold defers.
 fn print_with<'a>(
     global: &Global,
-    (mut json, line): (Map<String, Value>, String),
+    mut json: Map<String, Value>,
+    line: String,
     erasures: impl Iterator<Item = &'a DeferredErasure> + Clone,
 ) -> Result<(), Failure> {
     json.insert(

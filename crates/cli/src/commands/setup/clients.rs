@@ -50,7 +50,7 @@ pub(super) fn run(global: &Global, arguments: &ClientArgs) -> Result<(), Failure
             "client {name} already exists: choose another --name, or renew it with `eunoe setup renew`"
         )));
     }
-    create(&mut inventory, &signer, dir, &name, (role, identity.as_str()))?;
+    create(&mut inventory, &signer, dir, &name, role, identity.as_str())?;
     let own = client_dir(dir, &name);
     inventory.write_or_remove(dir, &own)?;
     signer.warn_if_outlived(global.output, VALIDITY);
@@ -88,7 +88,8 @@ pub(super) fn create(
     signer: &Signer,
     dir: &Path,
     name: &str,
-    (role, identity): (Role, &str),
+    role: Role,
+    identity: &str,
 ) -> Result<(), Failure> {
     files::create_dir(&dir.join("clients"))?;
     let context = context(inventory, role);

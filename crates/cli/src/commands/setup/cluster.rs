@@ -72,7 +72,8 @@ fn fill(inventory: &mut Inventory, dir: &Path, locations: &[Location]) -> Result
         &signer,
         dir,
         OPERATOR,
-        (Role::Operator, "tenant/*/role/operator"),
+        Role::Operator,
+        "tenant/*/role/operator",
     )?;
     inventory.write(dir)
 }

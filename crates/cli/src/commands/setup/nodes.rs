@@ -119,7 +119,7 @@ pub(super) fn at(id: u64, location: &Location, spki_sha256: String) -> Node {
 }
 
 pub(super) fn sign(signer: &Signer, node: &Node, key: &impl PublicKeyData) -> Result<String, Failure> {
-    signer.sign_node(key, (node.id, node.site.as_str()), &[SERVER_NAME], NODE_VALIDITY)
+    signer.sign_node(key, node.id, node.site.as_str(), &[SERVER_NAME], NODE_VALIDITY)
 }
 
 /// Writes the CA certificate and the configuration to the node's directory, `own`.

@@ -78,7 +78,8 @@ impl Progress {
 
     /// The refusal of a command that does not fit this point of a replacement.
     pub(super) fn refusal(self) -> Failure {
-        refusal(self.next())
+        let (next, reason) = self.next();
+        refusal(next, reason)
     }
 
     fn write(self, own: &Path) -> Result<(), Failure> {
@@ -91,7 +92,7 @@ impl Progress {
 
 const NOT_STARTED: (Stage, &str) = (Stage::Trust, "no replacement of the authority is in progress");
 
-fn refusal((next, reason): (Stage, &str)) -> Failure {
+fn refusal(next: Stage, reason: &str) -> Failure {
     let next = next.name();
     Failure::usage(format!(
         "{reason}: the next stage is `eunoe setup authority {next}`"
@@ -102,9 +103,9 @@ fn refusal((next, reason): (Stage, &str)) -> Failure {
 /// replacement.
 pub(super) fn check_order(dir: &Path, stage: Stage) -> Result<Option<Progress>, Failure> {
     let progress = Progress::read(dir)?;
-    let next = progress.map_or(NOT_STARTED, Progress::next);
-    if stage != next.0 && progress.is_none_or(|last| last.stage != stage) {
-        return Err(refusal(next));
+    let (next, reason) = progress.map_or(NOT_STARTED, Progress::next);
+    if stage != next && progress.is_none_or(|last| last.stage != stage) {
+        return Err(refusal(next, reason));
     }
     Ok(progress.filter(|progress| !progress.is_over()))
 }

@@ -141,7 +141,8 @@ impl Export {
             None => purposes,
         };
         let read = Box::pin(reader::read(
-            (&self.client, &self.summary.inventory),
+            &self.client,
+            &self.summary.inventory,
             &self.destination,
             id,
             purposes,

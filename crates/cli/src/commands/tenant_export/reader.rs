@@ -41,7 +41,8 @@ pub(super) enum Outcome {
 
 /// Reads a conversation for the first of `purposes` that is permitted. Those in `exempt` come last.
 pub(super) async fn read(
-    (client, inventory): (&Client, &Inventory),
+    client: &Client,
+    inventory: &Inventory,
     destination: &Destination,
     id: &str,
     purposes: &[String],

@@ -160,7 +160,7 @@ pub(super) fn run(global: &Global, args: &EventsArgs) -> Result<(), Failure> {
         size: signed.checkpoint().size(),
         ..Anchors::default()
     };
-    let (_, agreement) = read_log((&args.log, &args.policy), &signed, |leaf, kind, entry| {
+    let (_, agreement) = read_log(&args.log, &args.policy, &signed, |leaf, kind, entry| {
         let field = |name| serde_json::from_slice::<Value>(entry).unwrap_or_default()[name].take();
         match kind {
             "eunoe/audit@v1" => anchors

@@ -67,7 +67,7 @@ pub(crate) fn verify(global: &Global, args: &MachineArgs) -> Result<(), Failure>
     let token = files::read(&args.token)?;
     let keys = files::read(&args.keys)?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let machine = verify_token(token.trim(), &keys, (&args.nonce, &args.region), now);
+    let machine = verify_token(token.trim(), &keys, &args.nonce, &args.region, now);
     let machine = machine.map_err(|problem| unproved("machine", &problem))?;
     let result = json!({
         "valid": true,
@@ -88,7 +88,8 @@ pub(crate) fn verify(global: &Global, args: &MachineArgs) -> Result<(), Failure>
 fn verify_token(
     token: &str,
     keys: &str,
-    (nonce, region): (&str, &str),
+    nonce: &str,
+    region: &str,
     now: Duration,
 ) -> Result<Machine, &'static str> {
     if nonce.len() < NONCE_CHARS_MIN {
@@ -163,7 +164,7 @@ mod tests {
                 "zone": "europe-west3-a", "instance_id": "42", "project_id": "eunoe", "instance_name": "one",
             }},
         });
-        let check = |token: &str| verify_token(token, &keys, (NONCE, REGION), now);
+        let check = |token: &str| verify_token(token, &keys, NONCE, REGION, now);
         let machine = check(&signed(&key, &good)).unwrap();
         assert_eq!((&*machine.zone, &*machine.instance_id), ("europe-west3-a", "42"));
 
@@ -192,7 +193,7 @@ mod tests {
         }
         let (untrusted_key, _) = provider();
         assert!(check(&signed(&untrusted_key, &good)).is_err());
-        let short = verify_token(&signed(&key, &good), &keys, ("short", REGION), now);
+        let short = verify_token(&signed(&key, &good), &keys, "short", REGION, now);
         assert!(short.is_err());
         // An AWS identity document and an Azure attestation. Neither binds a nonce to a location.
         for document in [

@@ -135,7 +135,7 @@ fn log(global: &Global, dir: &Path, policy: &Path, age: &MaxAge) -> Result<(), F
     let signed = read_checkpoint(dir)?;
     let checkpoint = signed.checkpoint();
     let mut types: BTreeMap<String, u64> = BTreeMap::new();
-    let (log, agreement) = read_log((dir, policy), &signed, |_, kind, _| {
+    let (log, agreement) = read_log(dir, policy, &signed, |_, kind, _| {
         *types.entry(kind.to_owned()).or_default() += 1;
         Ok(())
     })?;

@@ -21,6 +21,12 @@ use tempfile::TempDir;
 
 const ORIGIN: &str = "eunoe/07070707070707070707070707070707";
 
+/// How a command ended, and all that it printed.
+struct Finished {
+    code: Option<i32>,
+    text: String,
+}
+
 /// An auditor's working directory: log copies, a policy that trusts the log's key, and the monitor state.
 struct AuditorDir(TempDir);
 
@@ -50,23 +56,26 @@ impl AuditorDir {
     }
 
     /// Runs the monitor on a log with these entries.
-    fn watch(&self, entries: &[String], more: &[&str]) -> (Option<i32>, String) {
+    fn watch(&self, entries: &[String], more: &[&str]) -> Finished {
         write_log(&self.0.path().join("copy"), entries);
         self.monitor(more)
     }
 
     /// Runs the monitor on the existing copy.
-    fn monitor(&self, more: &[&str]) -> (Option<i32>, String) {
+    fn monitor(&self, more: &[&str]) -> Finished {
         let watch = ["audit", "monitor", "copy", "--policy", "policy"];
         self.run(&[&watch[..], &["--state", "memory"], more].concat())
     }
 
-    fn run(&self, arguments: &[&str]) -> (Option<i32>, String) {
+    fn run(&self, arguments: &[&str]) -> Finished {
         let mut command = Command::new(env!("CARGO_BIN_EXE_eunoe"));
         let output = command.current_dir(self.0.path()).args(arguments).output();
         let output = output.unwrap();
         let text = [output.stdout, output.stderr].concat();
-        (output.status.code(), String::from_utf8(text).unwrap())
+        Finished {
+            code: output.status.code(),
+            text: String::from_utf8(text).unwrap(),
+        }
     }
 
     fn read(&self, name: &str) -> String {
@@ -165,11 +174,11 @@ fn next_key_entry(next: &LogKey) -> String {
     format!(r#"{head}"sig":"{}",{tail}"#, STANDARD.encode(sig))
 }
 
-fn assert_no_alarm((code, text): (Option<i32>, String)) {
+fn assert_no_alarm(Finished { code, text }: Finished) {
     assert_eq!(code, Some(0), "{text}");
 }
 
-fn assert_alarm((code, text): (Option<i32>, String), what: &str) {
+fn assert_alarm(Finished { code, text }: Finished, what: &str) {
     assert_eq!(code, Some(3), "{text}");
     assert!(text.contains(what), "{text}");
 }
@@ -193,7 +202,7 @@ fn alarm_repeats_until_acknowledged_and_hides_no_fork() {
     // Acknowledged alarms are not reported again, but new ones are: the continued log conflicts with the one
     // shown in between.
     let back = [&longer[..], &log(&[3, 4])[1..]].concat();
-    let (code, text) = auditor.watch(&back, &["--acknowledge"]);
+    let Finished { code, text } = auditor.watch(&back, &["--acknowledge"]);
     assert!(code == Some(3) && text.contains("the first 6 entries"), "{text}");
     assert!(!text.contains("node 9 is given a root"), "{text}");
     assert_no_alarm(auditor.watch(&back, &["--acknowledge"]));
@@ -235,7 +244,7 @@ fn alarm_overflow_does_not_hide_a_fork() {
     let auditor = AuditorDir::new();
     let wrong = [log(&[1, 2]), vec![grant_to_unadmitted_node(); 1_100]].concat();
     assert_alarm(auditor.watch(&wrong, &[]), MORE);
-    let (code, text) = auditor.watch(&wrong, &["--acknowledge"]);
+    let Finished { code, text } = auditor.watch(&wrong, &["--acknowledge"]);
     assert!(code == Some(3) && text.contains(MORE), "{text}");
     assert!(!text.contains("node 9"), "{text}");
     // Only the last entries differ.
@@ -297,14 +306,14 @@ fn fetch_only_extends_a_copy_consistently() {
     fs::write(shown.join("tile/0/000.p/200"), [7; 32 * 200]).unwrap();
     assert_alarm(fetch(&[]), "do not match the cluster's checkpoint");
     write_log(&shown, &longer);
-    let (code, text) = fetch(&["--new-max", "99"]);
+    let Finished { code, text } = fetch(&["--new-max", "99"]);
     assert!(code == Some(2) && text.contains("100 more entries"), "{text}");
     // Left over from a killed run.
     fs::create_dir_all(auditor.0.path().join("copy/.eunoe-fetch/tile")).unwrap();
     assert_no_alarm(fetch(&["--new-max", "100"]));
     assert_eq!(auditor.read("copy/checkpoint"), signed(&longer));
     assert!(!auditor.0.path().join("copy/.eunoe-fetch").exists());
-    let (code, text) = auditor.run(&["verify", "log", "copy", "--policy", "policy"]);
+    let Finished { code, text } = auditor.run(&["verify", "log", "copy", "--policy", "policy"]);
     assert_eq!(code, Some(0), "{text}");
 }
 
@@ -338,7 +347,7 @@ fn verdict_includes_cosignature_times_and_checks_max_age() {
     for command in [["verify", "log"], ["audit", "monitor"]] {
         let of_copy = ["copy", "--policy", "policy", "--output", "json", "--max-age"];
         let not_older_than = |age| auditor.run(&[&command[..], &of_copy, &[age]].concat());
-        let (code, text) = not_older_than("1000000");
+        let Finished { code, text } = not_older_than("1000000");
         assert_eq!(code, Some(0), "{text}");
         let text: Value = serde_json::from_str(&text).unwrap();
         assert_eq!(text["cosigned_at_ms"], json!({"w": signed_s * 1_000}));
@@ -355,7 +364,7 @@ fn verdict_includes_cosignature_times_and_checks_max_age() {
     let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/../evidence/tests/it/golden/");
     let [receipt, policy] =
         ["threshold.eunoe-receipt", "receipt-policy"].map(|name| format!("{golden}{name}"));
-    let (code, text) = auditor.run(&["verify", "receipt", &receipt, "--policy", &policy]);
+    let Finished { code, text } = auditor.run(&["verify", "receipt", &receipt, "--policy", &policy]);
     assert!(
         code == Some(0) && text.contains("w at 2026-11-22T00:00:00Z"),
         "{text}"
@@ -369,6 +378,6 @@ fn shorter_log_and_damaged_monitor_state_are_errors() {
     assert_alarm(auditor.watch(&log(&[1, 2]), &[]), "shorter than the 4 entries");
     assert_no_alarm(auditor.watch(&log(&[1, 2, 3, 4]), &[]));
     fs::write(auditor.0.path().join("memory/trees"), "nothing\n").unwrap();
-    let (code, text) = auditor.watch(&log(&[1, 2, 3, 4]), &[]);
+    let Finished { code, text } = auditor.watch(&log(&[1, 2, 3, 4]), &[]);
     assert!(code == Some(1) && text.contains("line 1 is damaged"), "{text}");
 }

@@ -5,7 +5,7 @@ use std::fs;
 use eunoe_evidence::merkle::root_of;
 use serde_json::{Value, json};
 
-use super::{AuditorDir, assert_alarm, assert_no_alarm, grant_to_unadmitted_node, leaves, log};
+use super::{AuditorDir, Finished, assert_alarm, assert_no_alarm, grant_to_unadmitted_node, leaves, log};
 
 fn save_alarms(auditor: &AuditorDir, alarms: &str) {
     let state = auditor.0.path().join("memory");
@@ -15,7 +15,7 @@ fn save_alarms(auditor: &AuditorDir, alarms: &str) {
 
 /// Runs the monitor on a log with these entries, and returns its alarms.
 fn alarms(auditor: &AuditorDir, entries: &[String]) -> Value {
-    let (code, text) = auditor.watch(entries, &["--output", "json"]);
+    let Finished { code, text } = auditor.watch(entries, &["--output", "json"]);
     assert_eq!(code, Some(3), "{text}");
     let failure: Value = serde_json::from_str(&text).unwrap();
     assert_eq!(failure["error"]["clause"], "alarm", "{text}");
@@ -101,6 +101,6 @@ open entry 3: node 9 is given a root or a share and is not admitted
 fn a_damaged_alarm_is_an_error() {
     let auditor = AuditorDir::new();
     save_alarms(&auditor, "open {\"entry\":3}\n");
-    let (code, text) = auditor.watch(&log(&[1]), &[]);
+    let Finished { code, text } = auditor.watch(&log(&[1]), &[]);
     assert!(code == Some(1) && text.contains("line 1 is damaged"), "{text}");
 }

@@ -13,6 +13,7 @@ use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use super::count_uploaded;
 use super::retention::HOUR_MS;
 use crate::api_error::{ApiError, ApiResult};
+use crate::backup::SetPosition;
 use crate::backup::parts::{UPLOAD_TIMEOUT, refusal};
 use crate::backup::{BARRIER_TIMEOUT, Backups, UPLOADS, api_error};
 use crate::groups::RemoteError;
@@ -70,9 +71,16 @@ impl Backups {
             return Err(RemoteError::Split.into());
         }
         let index = self.control().applied().unwrap_or_default().index;
-        let header = self.header(KIND, (self.epoch()?, index, created))?;
+        let header = self.header(
+            KIND,
+            SetPosition {
+                epoch: self.epoch()?,
+                control_index: index,
+                created,
+            },
+        )?;
         let written = self
-            .publish((header, upload), parts, shards.parents().to_vec())
+            .publish(header, upload, parts, shards.parents().to_vec())
             .await?;
         // A leaf of the transparency log stays forever.
         match is_hourly {
@@ -152,11 +160,11 @@ impl Backups {
             return Ok(Err(answer.refusal));
         }
         let part = Part::from_wire(group, answer.index, &answer.manifest).map_err(api_error)?;
-        let shared = base.describe(&part, upload, (node, attempt.created));
+        let shared = base.describe(&part, upload, node, attempt.created);
         Ok(
             match self
                 .destination
-                .check_uploaded((KIND, upload), (&part, &shared))
+                .check_uploaded(KIND, upload, &part, &shared)
                 .await
             {
                 Ok(()) => Ok((part, shared)),
@@ -184,9 +192,8 @@ impl Backups {
         }
         let stored = BTreeSet::from_iter(request.stored.iter().filter_map(|hash| hash[..].try_into().ok()));
         let upload = |pinned: PinnedSnapshot| async move {
-            let target = (KIND, upload);
             self.destination
-                .upload_files(target, pinned.files(), &stored, &count_uploaded)
+                .upload_files(KIND, upload, pinned.files(), &stored, &count_uploaded)
                 .await
         };
         self.answer_with(self.snapshot(replica).await, upload).await

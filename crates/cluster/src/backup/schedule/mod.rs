@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::{BARRIER_TIMEOUT, Backups, CreatedBackup, api_error};
 use crate::api_error::{ApiError, ApiResult};
+use crate::backup::SetPosition;
 use crate::node_error::NodeError;
 use crate::telemetry::metrics;
 
@@ -129,7 +130,8 @@ impl Backups {
 
     async fn publish(
         &self,
-        (header, upload): (Header, UploadId),
+        header: Header,
+        upload: UploadId,
         parts: Vec<(Part, SharedPart)>,
         splits: Vec<GroupId>,
     ) -> ApiResult<WrittenBackupSet> {
@@ -178,19 +180,26 @@ impl Backups {
             return Ok(CreatedBackup { header, written });
         }
         let stored = base.stored_by(node);
-        let uploaded =
-            self.destination
-                .upload_files((kind, upload), pinned.files(), &stored, &count_uploaded);
+        let uploaded = self
+            .destination
+            .upload_files(kind, upload, pinned.files(), &stored, &count_uploaded);
         uploaded.await.map_err(api_error)?;
         let part = Part {
             group,
             index: pinned.index(),
             snapshot: pinned.files().manifest().clone(),
         };
-        let shared = base.describe(&part, upload, (node, created));
-        let header = self.header(kind, (epoch, part.index, created))?;
+        let shared = base.describe(&part, upload, node, created);
+        let header = self.header(
+            kind,
+            SetPosition {
+                epoch,
+                control_index: part.index,
+                created,
+            },
+        )?;
         let written = self
-            .publish((header, upload), vec![(part, shared)], Vec::new())
+            .publish(header, upload, vec![(part, shared)], Vec::new())
             .await?;
         self.remember_volume().await;
         Ok(CreatedBackup { header, written })
@@ -223,8 +232,7 @@ impl Backups {
         let destination = &self.destination;
         let now = self.parts.groups.clock().expiry_time();
         let (keys, sent) = self.contents(BackupSetKind::Keys, own).await?;
-        let Some(kept_keys) = retention::kept_keys(&keys.headers(), (genesis.incarnation, export), now)
-        else {
+        let Some(kept_keys) = retention::kept_keys(&keys.headers(), genesis.incarnation, export, now) else {
             return Ok(());
         };
         let mut removals = Vec::from_iter(sent.and_then(|sent| keys.removal(sent, &kept_keys, now)));

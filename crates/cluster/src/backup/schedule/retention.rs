@@ -27,7 +27,8 @@ fn recent(sets: &[Header], now: TimeMs) -> impl Iterator<Item = &Header> {
 /// Returns the key trees to keep, or `None` if none is of the exported epoch. Vaults have no earlier root.
 pub(super) fn kept_keys(
     keys: &[Header],
-    (incarnation, export): (Incarnation, ExportRow),
+    incarnation: Incarnation,
+    export: ExportRow,
     now: TimeMs,
 ) -> Option<Vec<Header>> {
     let epoch = |set: &Header| (set.incarnation, set.epoch);
@@ -108,13 +109,13 @@ mod tests {
             index: 2,
             time: keys[1].created,
         };
-        let kept = kept_keys(&keys, (incarnation, export(5)), now).unwrap();
+        let kept = kept_keys(&keys, incarnation, export(5), now).unwrap();
         let data = [1, 3, 6, 8, 10].map(|minute| set(minute, 0));
         assert_eq!(
             minutes(kept_data(&data, &kept, &genesis(), now)),
             [1, 3, 8].into()
         );
         assert_eq!(minutes(kept), [2, 4, 9].into());
-        assert_eq!(kept_keys(&keys, (incarnation, export(7)), now), None);
+        assert_eq!(kept_keys(&keys, incarnation, export(7), now), None);
     }
 }

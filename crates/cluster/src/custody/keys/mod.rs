@@ -418,7 +418,7 @@ impl Name<'_> {
             Self::Tenant(id) => keys.new_tenant(view, id, now, entropy),
             Self::Subject(tenant, subject) => keys.new_subject(view, tenant, subject, now, entropy),
             Self::Purpose(tenant, subject, grant) => {
-                keys.new_purpose(view, tenant, (*subject, grant), now, entropy)
+                keys.new_purpose(view, tenant, *subject, grant, now, entropy)
             }
             Self::Bucket(tenant, bucket) => keys.new_bucket(view, tenant, *bucket, now, entropy),
             Self::Conversation(tenant, principal, reference) => {

@@ -32,7 +32,7 @@ pub(crate) fn open_form(visit: &Visit, subject: &str) -> Markup {
         html! {
             (person(subject)) (once())
             (select("The person asks for", "kind", &kinds, 0))
-            (field("Received on (UTC)", ("received", "date"), &day(SystemTime::now().into()), true))
+            (field("Received on (UTC)", "received", "date", &day(SystemTime::now().into()), true))
             (file_number_field(""))
             (area("Note, which is erased with the person and is part of their export", "note", ""))
             (primary("Record the request"))
@@ -58,7 +58,8 @@ pub(crate) async fn open(visit: &Visit) -> Result<Reply, Problem> {
 fn file_number_field(value: &str) -> Markup {
     field(
         "Your file number, without a name (optional)",
-        ("file", "text"),
+        "file",
+        "text",
         value,
         false,
     )
@@ -146,7 +147,7 @@ pub(super) fn close_form(visit: &Visit, state: &State) -> Markup {
         (CaseOutcome::Withdrawn, "Withdrawn by the person"),
     ];
     let has_data = state.has_data();
-    let extend = html! { (id) (field("Reason, which you must give the person", ("reason", "text"), "", true)) (button("Extend by two months")) };
+    let extend = html! { (id) (field("Reason, which you must give the person", "reason", "text", "", true)) (button("Extend by two months")) };
     // The person's own export has no notes.
     let has_full_copy = state
         .steps

@@ -210,7 +210,7 @@ pub fn purged_erasures(
 fn first_unpurged(view: &dyn StateView, erased: u64) -> Result<Option<Row>, Fault> {
     let from = table::key(table::UNPURGED, &[&erased.saturating_add(1).to_be_bytes()]);
     let to = table::after_prefix(&[table::UNPURGED]);
-    Ok(range(view, (&from, &to), false, 1)?.pop())
+    Ok(range(view, &from, &to, false, 1)?.pop())
 }
 
 /// Whether all erasures of the first `erased` keys are purged. A node admitted later may not have attested

@@ -38,7 +38,8 @@ pub fn fenced(
     };
     let rows = range(
         view,
-        (&from, &table::after_prefix(&[table::FENCED])),
+        &from,
+        &table::after_prefix(&[table::FENCED]),
         false,
         rows_max,
     )?;
@@ -71,7 +72,7 @@ pub fn erasures_of(
         |number| erasure_of_key(tenant, number),
     );
     let mut found = Vec::new();
-    for (_, id) in range(view, (&from, &to), true, rows_max)? {
+    for (_, id) in range(view, &from, &to, true, rows_max)? {
         let id = ErasureId::try_from(&id[..]).map_err(|_| Fault::broken("an erasure's id is malformed"))?;
         let row = erasure(view, &id)?.ok_or_else(|| Fault::broken("a listed erasure is missing"))?;
         found.push((id, row));
@@ -106,7 +107,7 @@ pub fn erasures_in_progress(
         None => prefix.clone(),
         Some((fence, id)) => [&in_progress_key(stage, *fence, id)[..], &[0]].concat(),
     };
-    let rows = range(view, (&from, &table::after_prefix(&prefix)), false, rows_max)?;
+    let rows = range(view, &from, &table::after_prefix(&prefix), false, rows_max)?;
     let read = |(key, _): &Row| {
         let fence = key.get(2..10).and_then(|bytes| bytes.try_into().ok());
         let fence = fence.map(u64::from_be_bytes);
@@ -246,13 +247,15 @@ pub fn destruction_is_due(view: &dyn StateView) -> Result<bool, Fault> {
 /// Returns the encrypted rows of one generation of a leaf page, starting after the tag `after`.
 pub fn leaf_rows(
     view: &dyn StateView,
-    (tree, page, generation): (u8, u32, u32),
+    tree: u8,
+    page: u32,
+    generation: u32,
     after: Option<&[u8; 16]>,
     rows_max: usize,
 ) -> Result<Vec<LeafRow>, Fault> {
     let prefix = leaf_rows_prefix(tree, page, generation);
     let from = after.map_or_else(|| prefix.clone(), |tag| [&prefix[..], tag, &[0]].concat());
-    let rows = range(view, (&from, &table::after_prefix(&prefix)), false, rows_max)?;
+    let rows = range(view, &from, &table::after_prefix(&prefix), false, rows_max)?;
     rows.into_iter()
         .map(|(key, sealed)| Ok((kid_of(&key)?.0, sealed)))
         .collect()

@@ -24,7 +24,7 @@ pub(super) fn check_row(
         Ok::<_, Unchecked>(row.map(|row| row.state))
     };
     match key.first().copied().unwrap_or_default() {
-        table::RECORD => record::invariant::record(pass, view, (key, value), true)?,
+        table::RECORD => record::invariant::record(pass, view, key, value, true)?,
         table::RECORD_OF_KEY => record::invariant::index(pass, view, key)?,
         table::RULE_CHANGE if part(key, 0)? == [0; 8] => drop(index_of(value)?),
         table::RULE_CHANGE if value.len() == size_of::<Kid>() => {}

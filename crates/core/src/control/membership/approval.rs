@@ -10,7 +10,7 @@ use eunoe_evidence::Statement;
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs};
 
 use super::recovery::recovery_holders;
-use super::tls_key::is_new_key;
+use super::tls_key::{CertificateClaims, is_new_key};
 use crate::control::custody::attestation::{NodeAttestation, signature};
 use crate::control::query::{admitted, node};
 use crate::control::transparency::event::Event;
@@ -106,9 +106,9 @@ impl ApprovalRow {
 
     /// Whether the approval is for this key and site, and at most `max_age_ms` old. An approval that a wrong
     /// clock dated in the future is treated like an old one.
-    pub(crate) fn matches(&self, (key, site): (&[u8; 32], &str), time: TimeMs, max_age_ms: u64) -> bool {
+    pub(crate) fn matches(&self, claims: CertificateClaims<'_>, time: TimeMs, max_age_ms: u64) -> bool {
         let is_recent = time.0.abs_diff(self.time.0) <= max_age_ms;
-        is_recent && (&self.spki_sha256, &*self.site) == (key, site)
+        is_recent && self.spki_sha256 == *claims.spki_sha256 && self.site == claims.site
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
@@ -144,7 +144,7 @@ pub fn approvers(view: &dyn StateView, candidate: NodeId) -> Result<Option<Vec<N
 pub fn certificate_approvers(
     view: &dyn StateView,
     candidate: NodeId,
-    claims: (&[u8; 32], &str),
+    claims: CertificateClaims<'_>,
 ) -> Result<Option<Vec<NodeId>>, Fault> {
     match is_new_key(view, candidate, claims)? {
         true => all_approvers(view).map(Some),

@@ -142,12 +142,21 @@ pub fn tls_key_status(view: &dyn StateView, id: NodeId, key: &[u8; 32]) -> Resul
     })
 }
 
+/// The key and the site that a node's certificate binds together.
+#[derive(Clone, Copy)]
+pub struct CertificateClaims<'a> {
+    /// SHA-256 of the public key.
+    pub spki_sha256: &'a [u8; 32],
+    /// The site.
+    pub site: &'a str,
+}
+
 /// Returns whether a certificate with this key and site could replace that of member `id`.
 pub(crate) fn is_new_key(
     view: &dyn StateView,
     id: NodeId,
-    (key, site): (&[u8; 32], &str),
+    claims: CertificateClaims<'_>,
 ) -> Result<bool, Fault> {
-    let is_at_site = node(view, id)?.is_some_and(|member| member.site == site);
-    Ok(is_at_site && tls_key_status(view, id, key)? == TlsKeyStatus::New)
+    let is_at_site = node(view, id)?.is_some_and(|member| member.site == claims.site);
+    Ok(is_at_site && tls_key_status(view, id, claims.spki_sha256)? == TlsKeyStatus::New)
 }

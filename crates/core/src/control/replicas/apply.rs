@@ -69,8 +69,11 @@ pub(crate) fn apply(txn: &mut Txn<'_>, command: &ReplicaCommand) -> Result<Answe
             Some(table),
         ) => apply_recovery::start(
             txn,
-            (genesis, table.clone()),
-            (group, version, source),
+            genesis,
+            table.clone(),
+            group,
+            version,
+            source,
             &nodes.storing,
         )?,
         (ReplicaCommand::Unpurged(report, ids), Some(table)) => {
@@ -79,14 +82,15 @@ pub(crate) fn apply(txn: &mut Txn<'_>, command: &ReplicaCommand) -> Result<Answe
         (_, Some(table)) => change(&nodes, table.clone(), command),
     };
     match after {
-        Ok(after) => commit(txn, (command, &nodes), before.as_ref(), after),
+        Ok(after) => commit(txn, command, &nodes, before.as_ref(), after),
         Err(rejection) => Ok(Err(rejection)),
     }
 }
 
 fn commit(
     txn: &mut Txn<'_>,
-    (command, nodes): (&ReplicaCommand, &Nodes),
+    command: &ReplicaCommand,
+    nodes: &Nodes,
     before: Option<&ReplicaTable>,
     after: ReplicaTable,
 ) -> Result<Answer, Fault> {

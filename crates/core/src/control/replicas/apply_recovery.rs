@@ -15,8 +15,11 @@ use crate::{Capability, Txn};
 /// Takes a group from all of its nodes but the survivor, and marks it as unloaded.
 pub(super) fn start(
     txn: &mut Txn<'_>,
-    (mut genesis, mut table): (GenesisRow, ReplicaTable),
-    (id, version, source): (GroupId, u64, RecoverySource),
+    mut genesis: GenesisRow,
+    mut table: ReplicaTable,
+    id: GroupId,
+    version: u64,
+    source: RecoverySource,
     storing: &NodeSet,
 ) -> Result<Result<ReplicaTable, Rejection>, Fault> {
     if !Capability::GroupRecovery.is_enabled(txn)? {

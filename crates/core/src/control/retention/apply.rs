@@ -44,7 +44,7 @@ pub(crate) fn put(txn: &mut Txn<'_>, new: &PutRetention<'_>) -> Result<Answer, F
     };
     // Clocks may have gone back since the last command. The one-day grace period counts from the later time.
     let now = now.max(newest_time(txn)?);
-    let leaf = record(txn, new, (class, version + 1))?;
+    let leaf = record(txn, new, class, version + 1)?;
     let row = RetentionRow {
         name: new.name.to_owned(),
         periods: new.periods,
@@ -62,7 +62,8 @@ pub(crate) fn put(txn: &mut Txn<'_>, new: &PutRetention<'_>) -> Result<Answer, F
 fn record(
     txn: &mut Txn<'_>,
     new: &PutRetention<'_>,
-    (class, version): (RetentionClass, u32),
+    class: RetentionClass,
+    version: u32,
 ) -> Result<u64, Fault> {
     let tenant = key_state(txn, &new.tenant)?.ok_or_else(|| Fault::broken("an active key is missing"))?;
     let mut event = Event::new()

@@ -23,7 +23,7 @@ pub fn retention(
     class: RetentionClass,
 ) -> Result<Option<(u32, RetentionRow)>, Fault> {
     let prefix = RetentionRow::prefix(tenant, class);
-    let newest = range(view, (&prefix, &table::after_prefix(&prefix)), true, 1)?.pop();
+    let newest = range(view, &prefix, &table::after_prefix(&prefix), true, 1)?.pop();
     let read = |(key, row): Row| Ok((RetentionRow::version_of(&key)?, RetentionRow::decode(&row)?));
     newest.map(read).transpose()
 }
@@ -102,7 +102,7 @@ pub fn next_bucket_class(
         || vec![table::BUCKET],
         |(tenant, class)| table::after_prefix(&table::key(table::BUCKET, &[tenant.as_bytes(), &[class.0]])),
     );
-    let next = range(view, (&from, &table::after_prefix(&[table::BUCKET])), false, 1)?.pop();
+    let next = range(view, &from, &table::after_prefix(&[table::BUCKET]), false, 1)?.pop();
     next.map(|(key, _)| {
         let (tenant, key) = bucket_of(&key)?;
         Ok((tenant, key.bucket.class))
@@ -113,7 +113,8 @@ pub fn next_bucket_class(
 /// Returns the buckets of a tenant's class in day order, starting after `after`.
 pub fn buckets(
     view: &dyn StateView,
-    (tenant, class): (Kid, RetentionClass),
+    tenant: Kid,
+    class: RetentionClass,
     after: Option<&BucketKey>,
     rows_max: usize,
 ) -> Result<Vec<BucketKey>, Fault> {
@@ -123,7 +124,7 @@ pub fn buckets(
         |last| [&bucket_key(&tenant, last.bucket, &last.kid)[..], &[0]].concat(),
     );
     let to = table::after_prefix(&table::key(table::BUCKET, &[tenant.as_bytes(), &[class.0]]));
-    let found = range(view, (&from, &to), false, rows_max)?;
+    let found = range(view, &from, &to, false, rows_max)?;
     found.iter().map(|(key, _)| Ok(bucket_of(key)?.1)).collect()
 }
 

@@ -54,7 +54,7 @@ pub fn children(view: &dyn StateView, parent: &Kid, after: Option<&Kid>) -> Resu
         || prefix.clone(),
         |kid| [&child_key(parent, kid)[..], &[0]].concat(),
     );
-    let rows = range(view, (&from, &table::after_prefix(&prefix)), false, PAGE)?;
+    let rows = range(view, &from, &table::after_prefix(&prefix), false, PAGE)?;
     rows.iter()
         .map(|(key, value)| Ok((kid_of(key)?, value == ADOPTED)))
         .collect()

@@ -34,7 +34,7 @@ pub fn rule_changes(view: &dyn StateView, after: u64) -> Result<Option<Vec<Kid>>
     }
     let from = key(after + 1);
     let to = table::after_prefix(&[table::RULE_CHANGE]);
-    let rows = range(view, (&from, &to), false, CHANGES_KEPT as usize)?;
+    let rows = range(view, &from, &to, false, CHANGES_KEPT as usize)?;
     if let Some((first, _)) = rows.first()
         && u64::from_be_bytes(part(first, 0)?) != after + 1
     {

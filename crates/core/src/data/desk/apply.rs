@@ -30,13 +30,9 @@ fn check_options(
     let is_forbidden = |seq| !options.is_private && desk.is_note(seq);
     match options.parent {
         _ if options.is_private && desk.notes.len() == limits::NOTES_MAX => Ok(Err(Rejection::TooManyNotes)),
-        Some(parent) => Ok(parent_seq(
-            txn,
-            &message.conversation,
-            (parent, message.purpose),
-            is_forbidden,
-        )?
-        .map(Some)),
+        Some(parent) => {
+            Ok(parent_seq(txn, &message.conversation, parent, message.purpose, is_forbidden)?.map(Some))
+        }
         None => Ok(Ok(None)),
     }
 }
@@ -124,7 +120,7 @@ pub(in crate::data) fn change(
     let done = match action {
         DeskAction::AtVersion(..) => Err(Rejection::RecordConflict),
         DeskAction::Reopen(closed) => reopen(txn, id, &mut head, *closed)?,
-        DeskAction::Add(person) => join(txn, id, (&mut head, &mut desk), person)?.map(drop),
+        DeskAction::Add(person) => join(txn, id, &mut head, &mut desk, person)?.map(drop),
         DeskAction::Remove(kid) => {
             query::participant_number(txn, id, kid)?
                 .into_iter()
@@ -137,7 +133,7 @@ pub(in crate::data) fn change(
         } => {
             let joined = agent
                 .as_ref()
-                .map(|agent| join(txn, id, (&mut head, &mut desk), agent));
+                .map(|agent| join(txn, id, &mut head, &mut desk, agent));
             joined.transpose()?.transpose().map(|new| {
                 let previous = desk.assignee.filter(|old| *remove_previous && Some(*old) != new);
                 previous.into_iter().for_each(|number| remove(&mut desk, number));
@@ -199,7 +195,8 @@ fn reopen(
 fn join(
     txn: &mut Txn<'_>,
     id: &ConversationId,
-    (head, desk): (&mut HeadRow, &mut DeskRow),
+    head: &mut HeadRow,
+    desk: &mut DeskRow,
     person: &NewParticipant<'_>,
 ) -> Result<Result<u32, Rejection>, Fault> {
     if purge::is_erased(txn, &person.kid)? {

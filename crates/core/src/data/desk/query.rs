@@ -53,7 +53,8 @@ pub struct ActivityBefore {
 
 fn scan(
     view: &dyn StateView,
-    (from, to): (&[u8], &[u8]),
+    from: &[u8],
+    to: &[u8],
     backward: bool,
     rows: usize,
 ) -> Result<Vec<Row>, Fault> {
@@ -90,7 +91,7 @@ impl Query for ActivityBefore {
             || table::after_prefix(&from),
             |(time, id)| activity_key(&self.owner, time, &id),
         );
-        let rows = scan(view, (&from, &to), true, self.rows)?;
+        let rows = scan(view, &from, &to, true, self.rows)?;
         rows.iter()
             .map(|(key, value)| Ok(activity(key, value)?.1))
             .collect()
@@ -122,7 +123,7 @@ impl Query for ChangesAfter {
     fn run(&self, view: &dyn StateView) -> Result<Self::Answer, Fault> {
         let from = change_key(&self.tenant, self.after.saturating_add(1));
         let to = table::after_prefix(&table::key(table::CHANGE, &[self.tenant.as_bytes()]));
-        let rows = scan(view, (&from, &to), false, self.rows)?;
+        let rows = scan(view, &from, &to, false, self.rows)?;
         rows.iter().map(|(key, value)| Ok(change(key, value)?)).collect()
     }
 }

@@ -12,7 +12,8 @@ use crate::data::reply::Rejection;
 pub(in crate::data) fn parent_seq(
     view: &dyn StateView,
     id: &ConversationId,
-    (parent, purpose): (Parent, u8),
+    parent: Parent,
+    purpose: u8,
     is_forbidden: impl Fn(Seq) -> bool,
 ) -> Result<Result<Seq, Rejection>, Fault> {
     let Some(seq) = message_seq(view, id, &parent.id)? else {

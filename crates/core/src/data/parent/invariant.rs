@@ -11,7 +11,8 @@ use crate::invariant::checks::{Pass, Unchecked, related_row, row_exists};
 /// Returns the entry that a message must have.
 fn entry_of(
     view: &dyn StateView,
-    (conversation, child): (ConversationId, Seq),
+    conversation: ConversationId,
+    child: Seq,
     parent: Parent,
 ) -> Result<Option<ChildEntry>, Unchecked> {
     let found = related_row(
@@ -31,10 +32,11 @@ fn entry_of(
 pub(in crate::data) fn check_child(
     pass: &mut Pass,
     view: &dyn StateView,
-    child: (ConversationId, Seq),
+    conversation: ConversationId,
+    child: Seq,
     parent: Parent,
 ) -> Result<(), Unchecked> {
-    let entry = entry_of(view, child, parent)?;
+    let entry = entry_of(view, conversation, child, parent)?;
     let is_listed = entry.map_or(Ok(false), |entry| row_exists(view, &entry.key()))?;
     pass.expect(is_listed, Rule::ChildrenListed);
     Ok(())
@@ -51,7 +53,7 @@ pub(in crate::data) fn check_entry(
     } = ChildEntry::read(key)?;
     let row = related_row(view, &MessageRow::key(&conversation, child), MessageRow::decode)?;
     let own = match row.and_then(|row| row.parent) {
-        Some(parent) => entry_of(view, (conversation, child), parent)?,
+        Some(parent) => entry_of(view, conversation, child, parent)?,
         None => None,
     };
     pass.expect(own.is_some_and(|own| own.key() == key), Rule::ChildrenListed);

@@ -132,8 +132,8 @@ impl Query for MessagesFrom {
         let (last, revisions) = query::head(view, id)?.map_or((Seq(0), 0), |it| (it.last_seq, it.revisions));
         let sight = Sight::read(view, id, self.viewer)?;
         let head = sight.shown(last);
-        let range = self.range(view, &sight, last)?;
-        let page = sight.page(view, id, range, backward, self.limit)?;
+        let (from, to) = self.range(view, &sight, last)?;
+        let page = sight.page(view, id, from, to, backward, self.limit)?;
         Ok(PageAndHead {
             page,
             head,
@@ -202,7 +202,7 @@ impl Query for NewsAfter {
         let next = Seq(self.last.0.saturating_add(1));
         let shown = sight.shown(head.last_seq);
         Ok(News::Messages {
-            page: sight.page(view, &self.id, (next, shown), false, self.limit)?,
+            page: sight.page(view, &self.id, next, shown, false, self.limit)?,
             stored: head.last_seq,
             shown,
             state: head.state,
@@ -298,7 +298,7 @@ impl Query for OlderMessages {
 
     fn run(&self, view: &dyn StateView) -> Result<Self::Answer, Fault> {
         let sight = Sight::read(view, &self.id, self.viewer)?;
-        let page = sight.page(view, &self.id, (Seq(1), self.newest), true, self.limit)?;
+        let page = sight.page(view, &self.id, Seq(1), self.newest, true, self.limit)?;
         let next = match page.messages.last() {
             Some((Seq(oldest @ 2..), _)) => place(view, self.id, &sight, Seq(oldest - 1))?,
             Some(_) | None => None,

@@ -143,9 +143,11 @@ impl Query for ClosedAfter {
     type Answer = Vec<ClosedConversation>;
 
     fn run(&self, view: &dyn StateView) -> Result<Self::Answer, Fault> {
+        let (tenant, class) = self.class;
         query::closed(
             view,
-            self.class,
+            tenant,
+            class,
             self.after.as_ref(),
             self.rows.min(limits::PAGE_MAX),
         )

@@ -132,7 +132,8 @@ impl Sight {
         &self,
         view: &dyn StateView,
         id: &ConversationId,
-        (from, to): (Seq, Seq),
+        from: Seq,
+        to: Seq,
         backward: bool,
         limit: ReadLimit,
     ) -> Result<Page, Fault> {
@@ -157,7 +158,7 @@ impl Sight {
         self.page_of(
             view,
             id,
-            query::messages(view, id, (from, to), backward, rows, bytes)?,
+            query::messages(view, id, from, to, backward, rows, bytes)?,
         )
     }
 

@@ -82,7 +82,7 @@ impl Query for ThreadFrom {
         if root.is_some_and(|root| root.is_none_or(|seq| sight.hides(seq))) {
             return Ok(None);
         }
-        let range = query.range(view, &sight, last)?;
+        let (from, to) = query.range(view, &sight, last)?;
         let mut reading = Reading {
             view,
             query,
@@ -93,9 +93,9 @@ impl Query for ThreadFrom {
             bytes: 0,
         };
         let next = match root.flatten() {
-            _ if range.0 > range.1 => None,
-            Some(root) => reading.add_replies(root, range)?,
-            None => reading.add_roots(range)?,
+            _ if from > to => None,
+            Some(root) => reading.add_replies(root, from, to)?,
+            None => reading.add_roots(from, to)?,
         };
         let Reading {
             sight,
@@ -106,7 +106,7 @@ impl Query for ThreadFrom {
         Ok(Some(ThreadPage {
             page: sight.page_of(view, id, messages)?,
             children,
-            range,
+            range: (from, to),
             next: next.map(|seq| sight.shown(seq)),
             head: sight.shown(last),
             revisions,
@@ -128,7 +128,7 @@ impl Reading<'_> {
     }
 
     /// Adds the roots in a range of the reader's numbers. Returns the message at which it stopped.
-    fn add_roots(&mut self, (mut from, mut to): (Seq, Seq)) -> Result<Option<Seq>, Fault> {
+    fn add_roots(&mut self, mut from: Seq, mut to: Seq) -> Result<Option<Seq>, Fault> {
         let MessagesFrom {
             id, backward, limit, ..
         } = self.query;
@@ -149,7 +149,7 @@ impl Reading<'_> {
                 .max(1);
             let before = (from, to);
             // Both ends are visible, so each scan advances.
-            for (seq, row) in query::messages(self.view, id, (low, high), *backward, rows, bytes)? {
+            for (seq, row) in query::messages(self.view, id, low, high, *backward, rows, bytes)? {
                 if self.sight.hides(seq) {
                     continue;
                 }
@@ -173,14 +173,11 @@ impl Reading<'_> {
     }
 
     /// Like [`add_roots`](Self::add_roots), for the replies to a message.
-    fn add_replies(&mut self, root: Seq, (from, to): (Seq, Seq)) -> Result<Option<Seq>, Fault> {
-        let range = (self.sight.stored(from), self.sight.stored(to));
-        for seq in self.listed(
-            (root, ChildKind::Reply),
-            range,
-            self.query.backward,
-            self.rows_max() + 1,
-        )? {
+    fn add_replies(&mut self, root: Seq, from: Seq, to: Seq) -> Result<Option<Seq>, Fault> {
+        let from = self.sight.stored(from);
+        let to = self.sight.stored(to);
+        let count = self.rows_max() + 1;
+        for seq in self.listed(root, ChildKind::Reply, from, to, self.query.backward, count)? {
             if self.is_full() {
                 return Ok(Some(seq));
             }
@@ -192,17 +189,24 @@ impl Reading<'_> {
 
     /// Adds a message and its annotations.
     fn add(&mut self, seq: Seq, row: MessageRow) -> Result<(), Fault> {
-        let all = (seq, Seq(u64::MAX));
+        let end = Seq(u64::MAX);
         let read = limits::ANNOTATIONS_READ_MAX;
         let replies = match row.parent {
             None => self
-                .listed((seq, ChildKind::Reply), all, false, limits::REPLIES_COUNTED_MAX)?
+                .listed(
+                    seq,
+                    ChildKind::Reply,
+                    seq,
+                    end,
+                    false,
+                    limits::REPLIES_COUNTED_MAX,
+                )?
                 .len(),
             Some(_) => 0,
         };
         self.examined += replies;
         self.messages.push((seq, row));
-        let annotations = self.listed((seq, ChildKind::Annotation), all, true, read + 1)?;
+        let annotations = self.listed(seq, ChildKind::Annotation, seq, end, true, read + 1)?;
         for seq in annotations.iter().take(read) {
             let row = self.child(*seq)?;
             self.messages.push((*seq, row));
@@ -230,8 +234,10 @@ impl Reading<'_> {
     /// Returns the first `count` children in a range that the reader sees.
     fn listed(
         &self,
-        (parent, kind): (Seq, ChildKind),
-        (from, to): (Seq, Seq),
+        parent: Seq,
+        kind: ChildKind,
+        from: Seq,
+        to: Seq,
         backward: bool,
         count: usize,
     ) -> Result<Vec<Seq>, Fault> {
@@ -285,6 +291,6 @@ impl Query for ParentRefusal {
     fn run(&self, view: &dyn StateView) -> Result<Self::Answer, Fault> {
         let desk = DeskRow::read(view, &self.id)?;
         let is_forbidden = |seq| !self.is_private && desk.is_note(seq);
-        Ok(parent_seq(view, &self.id, (self.parent, self.purpose), is_forbidden)?.err())
+        Ok(parent_seq(view, &self.id, self.parent, self.purpose, is_forbidden)?.err())
     }
 }

@@ -65,7 +65,7 @@ pub fn usage(view: &dyn StateView, from: &[u8], rows_max: usize) -> Result<Usage
         })?;
         for (key, value) in &rows {
             if has_ciphertext(table, key, value)?
-                && let Some(tenant) = tenant_of(view, (table, key, value), &mut last)?
+                && let Some(tenant) = tenant_of(view, table, key, value, &mut last)?
             {
                 *step.tenants.entry(tenant).or_default() += Usage {
                     bytes: (key.len() + value.len()) as u64,
@@ -99,7 +99,9 @@ fn has_ciphertext(table: u8, key: &[u8], value: &[u8]) -> Result<bool, Fault> {
 /// `last` remembers the tenant of the previous row's conversation.
 fn tenant_of(
     view: &dyn StateView,
-    (table, key, value): (u8, &[u8], &[u8]),
+    table: u8,
+    key: &[u8],
+    value: &[u8],
     last: &mut Option<(ConversationId, Kid)>,
 ) -> Result<Option<Kid>, Fault> {
     if table == table::RECORD {

@@ -38,6 +38,19 @@ pub struct StoredSection {
     pub envelope: Vec<u8>,
 }
 
+/// The fields of a [`MessageRow`], borrowed, so that an append encodes its envelopes without copying them first.
+pub(in crate::data) struct MessageFields<'a, Sections> {
+    pub(in crate::data) id: &'a MessageId,
+    pub(in crate::data) time: TimeMs,
+    pub(in crate::data) participant: u32,
+    pub(in crate::data) purpose: u8,
+    /// The key set and the envelope of each section.
+    pub(in crate::data) sections: Sections,
+    pub(in crate::data) attachments: &'a [AttachmentId],
+    pub(in crate::data) revision_state: &'a RevisionState,
+    pub(in crate::data) parent: Option<Parent>,
+}
+
 impl MessageRow {
     /// Whether it is an annotation.
     pub fn is_annotation(&self) -> bool {
@@ -71,14 +84,18 @@ impl MessageRow {
     }
 
     pub(in crate::data) fn encode<'a>(
-        id: &MessageId,
-        time: TimeMs,
-        participant: u32,
-        purpose: u8,
-        sections: impl ExactSizeIterator<Item = (u32, &'a [u8])> + Clone,
-        attachments: &[AttachmentId],
-        (revision_state, parent): (&RevisionState, Option<Parent>),
+        fields: MessageFields<'_, impl ExactSizeIterator<Item = (u32, &'a [u8])> + Clone>,
     ) -> Vec<u8> {
+        let MessageFields {
+            id,
+            time,
+            participant,
+            purpose,
+            sections,
+            attachments,
+            revision_state,
+            parent,
+        } = fields;
         // Envelopes make up nearly all of the row, and growing the buffer would copy them twice.
         let sealed: usize = sections.clone().map(|(_, envelope)| envelope.len() + 8).sum();
         let mut e = Encoder::with_capacity(64 + sealed + attachments.len() * 16);
@@ -127,15 +144,16 @@ impl MessageRow {
     pub(in crate::data) fn to_bytes(&self) -> Vec<u8> {
         let sections = self.sections.iter();
         let sections = sections.map(|section| (section.key_set, section.envelope.as_slice()));
-        Self::encode(
-            &self.id,
-            self.time,
-            self.participant,
-            self.purpose,
+        Self::encode(MessageFields {
+            id: &self.id,
+            time: self.time,
+            participant: self.participant,
+            purpose: self.purpose,
             sections,
-            &self.attachments,
-            (&self.revision_state, self.parent),
-        )
+            attachments: &self.attachments,
+            revision_state: &self.revision_state,
+            parent: self.parent,
+        })
     }
 
     pub(in crate::data) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {

@@ -8,6 +8,7 @@ use eunoe_types::{
 
 use crate::{FORMAT, known_format, table};
 
+pub(super) use message::MessageFields;
 pub(super) use message::MessageIdRow;
 pub use message::{MessageRow, StoredSection};
 

@@ -5,7 +5,7 @@ use eunoe_types::{NodeId, TimeMs};
 
 use super::group::Group;
 
-fn append(group: &mut Group, node: u64, (previous, digest): (u8, u8), time: u64) -> Reply {
+fn append(group: &mut Group, node: u64, previous: u8, digest: u8, time: u64) -> Reply {
     group.propose(&Command::Audit(AuditCommand::Append {
         node: NodeId(node),
         previous: [previous; 32],
@@ -26,19 +26,19 @@ fn stored(group: &Group) -> Vec<u8> {
 fn repeated_and_delayed_commands_add_nothing_and_only_a_prefix_expires() {
     let mut group = Group::with_subjects(1);
     assert_eq!(
-        append(&mut group, 1, (0, 1), 10),
+        append(&mut group, 1, 0, 1, 10),
         Reply::Rejected(Rejection::WrongVersion)
     );
     assert_eq!(group.propose(&Command::RaiseVersion(17)), Reply::Done);
-    for (node, digests, time) in [(1, (0, 1), 10), (1, (0, 1), 11), (2, (0, 2), 30), (1, (1, 3), 10)] {
-        assert_eq!(append(&mut group, node, digests, time), Reply::Done);
+    for (node, previous, digest, time) in [(1, 0, 1, 10), (1, 0, 1, 11), (2, 0, 2, 30), (1, 1, 3, 10)] {
+        assert_eq!(append(&mut group, node, previous, digest, time), Reply::Done);
     }
     assert_eq!(
-        append(&mut group, 1, (0, 1), 10),
+        append(&mut group, 1, 0, 1, 10),
         Reply::Rejected(Rejection::RecordConflict)
     );
     assert_eq!(
-        append(&mut group, 9, (0, 4), 10),
+        append(&mut group, 9, 0, 4, 10),
         Reply::Rejected(Rejection::NoSuchNode)
     );
     assert_eq!(stored(&group), [1, 2, 3]);

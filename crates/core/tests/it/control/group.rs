@@ -344,13 +344,14 @@ impl Group {
     }
 
     pub(crate) fn expire_lease_of(&mut self, node: u64, boot: BootId, epoch: u64) -> Reply {
-        self.expire_lease_after(node, (boot, epoch), 32_300)
+        self.expire_lease_after(node, boot, epoch, 32_300)
     }
 
     pub(crate) fn expire_lease_after(
         &mut self,
         node: u64,
-        (boot, epoch): (BootId, u64),
+        boot: BootId,
+        epoch: u64,
         waited_ms: u64,
     ) -> Reply {
         let attestation = LeaseExpired {

@@ -376,7 +376,7 @@ fn buckets_are_listed_by_class_and_day_until_they_are_erased() {
         None
     );
     let listed = |group: &Group, after| {
-        let page = control::buckets(&group.rows, (TENANT, CLASS), after, 1).expect("decode");
+        let page = control::buckets(&group.rows, TENANT, CLASS, after, 1).expect("decode");
         page.first().copied()
     };
     let oldest = listed(&group, None).expect("a bucket exists");

@@ -24,8 +24,7 @@ pub(crate) fn checked_messages(rows: &Rows, id: &ConversationId) -> Vec<MessageI
         return Vec::new();
     };
     let head = head(rows, id);
-    let messages =
-        data::messages(rows, id, (Seq(0), Seq(u64::MAX)), false, ALL, ALL).expect("messages decode");
+    let messages = data::messages(rows, id, Seq(0), Seq(u64::MAX), false, ALL, ALL).expect("messages decode");
     let seqs: Vec<u64> = messages.iter().map(|(seq, _)| seq.0).collect();
     let expected: Vec<u64> = (1..=head.last_seq.0).collect();
     assert_eq!(seqs, expected, "sequence numbers have a gap");

@@ -66,7 +66,7 @@ fn ciphertexts(rows: &Rows) -> Vec<(Vec<Kid>, ConversationId, Location, Vec<u8>)
                 .expect("the key set exists");
             set.refs.as_slice().iter().map(|key| key.kid).collect()
         };
-        let messages = data::messages(rows, &id, (Seq(1), Seq(u64::MAX)), false, usize::MAX, usize::MAX);
+        let messages = data::messages(rows, &id, Seq(1), Seq(u64::MAX), false, usize::MAX, usize::MAX);
         for (seq, message) in messages.expect("decode") {
             for section in message.sections {
                 let keys = keys_of(section.key_set);

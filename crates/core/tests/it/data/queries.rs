@@ -28,7 +28,7 @@ proptest! {
         };
         let mut expected = 0;
         for (id, last) in data::conversation_heads(&rows, None, usize::MAX).expect("decodes") {
-            let all = data::messages(&rows, &id, (Seq(1), last), false, usize::MAX, usize::MAX).expect("decodes");
+            let all = data::messages(&rows, &id, Seq(1), last, false, usize::MAX, usize::MAX).expect("decodes");
             expected += all.iter().filter(|(_, it)| it.sections.iter().any(|it| !it.envelope.is_empty())).count();
         }
         prop_assert_eq!(total(step), total(usize::MAX));
@@ -41,7 +41,7 @@ proptest! {
         run(&DataMachine, &mut rows, &commands(&operations), 5);
         for id in (1u8..=3).map(|byte| ConversationId([byte; 16])) {
             let Some(head) = data::head(&rows, &id).expect("decodes") else { continue };
-            let all = data::messages(&rows, &id, (Seq(1), head.last_seq), false, usize::MAX, usize::MAX)
+            let all = data::messages(&rows, &id, Seq(1), head.last_seq, false, usize::MAX, usize::MAX)
                 .expect("messages decode");
             let first = all.iter().find(|(_, message)| message.time >= TimeMs(time)).map(|(seq, _)| *seq);
             let found = data::seq_at_time(&rows, &id, TimeMs(time), head.last_seq).expect("no gap");
@@ -60,13 +60,13 @@ proptest! {
             let mut backward = Vec::new();
             while (forward.len() as u64) < last {
                 let from = Seq(forward.len() as u64 + 1);
-                let page = data::messages(&rows, &id, (from, Seq(last)), false, rows_max, 1).expect("decodes");
+                let page = data::messages(&rows, &id, from, Seq(last), false, rows_max, 1).expect("decodes");
                 prop_assert!(!page.is_empty() && page.len() <= rows_max);
                 forward.extend(page.into_iter().map(|(seq, _)| seq.0));
             }
             while (backward.len() as u64) < last {
                 let to = Seq(last - backward.len() as u64);
-                let page = data::messages(&rows, &id, (Seq(1), to), true, rows_max, usize::MAX).expect("decodes");
+                let page = data::messages(&rows, &id, Seq(1), to, true, rows_max, usize::MAX).expect("decodes");
                 prop_assert!(!page.is_empty() && page.len() <= rows_max);
                 backward.extend(page.into_iter().map(|(seq, _)| seq.0));
             }
@@ -94,7 +94,7 @@ proptest! {
             let after = key(to + 1);
             let range = ScanRange { from: &from, to: &after, backward: true, rows_max, bytes_max };
             let expected = rows.scan(&range).expect("reads").into_iter().map(|(key, _)| key);
-            let page = data::messages(&rows, &id, (Seq(1), Seq(to)), true, rows_max, bytes_max).expect("decodes");
+            let page = data::messages(&rows, &id, Seq(1), Seq(to), true, rows_max, bytes_max).expect("decodes");
             let found = page.iter().map(|(seq, _)| key(seq.0));
             prop_assert_eq!(found.collect::<Vec<_>>(), expected.collect::<Vec<_>>());
         }

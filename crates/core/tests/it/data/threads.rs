@@ -38,7 +38,8 @@ fn state(operations: impl IntoIterator<Item = Operation<'static>>) -> Rows {
 /// Also checks that a replica gives the same answer.
 fn page(
     rows: &Rows,
-    (viewer, root): (Viewer, Option<u16>),
+    viewer: Viewer,
+    root: Option<u16>,
     start: Start,
     backward: bool,
     size: usize,
@@ -162,9 +163,9 @@ fn counts_and_the_work_of_a_page_are_limited() {
             .chain(replies)
             .chain(annotations),
     );
-    let first = page(&rows, (Viewer::TENANT, None), Start::End, true, 50).unwrap();
+    let first = page(&rows, Viewer::TENANT, None, Start::End, true, 50).unwrap();
     assert_eq!((first.children, first.next), (vec![], Some(Seq(356))));
-    let second = page(&rows, (Viewer::TENANT, None), Start::Seq(Seq(356)), true, 50).unwrap();
+    let second = page(&rows, Viewer::TENANT, None, Start::Seq(Seq(356)), true, 50).unwrap();
     let children = Children {
         replies: 1_000,
         annotations: 256,
@@ -179,11 +180,17 @@ fn counts_and_the_work_of_a_page_are_limited() {
 type Listed = (u64, u32, Vec<u64>);
 
 /// Reads all pages.
-fn listed(rows: &Rows, view: (Viewer, Option<u16>), backward: bool, size: usize) -> Option<Vec<Listed>> {
+fn listed(
+    rows: &Rows,
+    viewer: Viewer,
+    root: Option<u16>,
+    backward: bool,
+    size: usize,
+) -> Option<Vec<Listed>> {
     let mut all = Vec::new();
     let mut start = Start::End;
     loop {
-        let found = page(rows, view, start, backward, size)?;
+        let found = page(rows, viewer, root, start, backward, size)?;
         assert!(found.children.len() == size || (found.next.is_none() && found.children.len() < size));
         let mut seqs = found.page.messages.iter().map(|(seq, _)| seq.0);
         for it in &found.children {
@@ -222,6 +229,6 @@ proptest! {
             expected.reverse();
         }
         let is_seen = root.is_none_or(|root| all.iter().any(|(_, row)| row.id.0 == numbered(root)));
-        prop_assert_eq!(listed(&rows, (viewer, root), backward, size), is_seen.then_some(expected));
+        prop_assert_eq!(listed(&rows, viewer, root, backward, size), is_seen.then_some(expected));
     }
 }

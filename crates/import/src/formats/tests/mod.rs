@@ -22,7 +22,7 @@ fn read_with(
     let Selection { format, files, .. } = Selection::of_file(passes, &settings).unwrap();
     let mut chats = Vec::<Chat>::new();
     let mut rejected = Vec::new();
-    let read = groups::read(&files, (format, &settings), held_bytes_max, &mut |next| {
+    let read = groups::read(&files, format, &settings, held_bytes_max, &mut |next| {
         match next {
             Ok(chat) => chats.push(chat),
             Err(failure) => rejected.push(failure.to_string()),

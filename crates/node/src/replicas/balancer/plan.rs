@@ -196,8 +196,8 @@ impl Planner<'_> {
             .filter(|node| self.nodes.status(node) != Status::Leaves);
         let sets = self.table.sets.iter().filter(|_| !self.table.settings.is_manual);
         let choices = sets
-            .map(|set| self.choose((group, weight), set, false))
-            .chain([self.choose((group, weight), &all, true)]);
+            .map(|set| self.choose(group, weight, set, false))
+            .chain([self.choose(group, weight, &all, true)]);
         // It shrinks only if the cluster does.
         let choices = choices.filter(|nodes| nodes.len() >= self.replicas.min(all.len()).min(current.len()));
         choices
@@ -206,12 +206,7 @@ impl Planner<'_> {
     }
 
     /// Chooses a group's nodes from `pool`. If they are too few, it keeps current ones from outside it.
-    fn choose(
-        &self,
-        (group, weight): (&GroupReplicas, usize),
-        pool: &NodeSet,
-        keeps_current: bool,
-    ) -> NodeSet {
+    fn choose(&self, group: &GroupReplicas, weight: usize, pool: &NodeSet, keeps_current: bool) -> NodeSet {
         let current = group.target();
         let nodes = self.nodes;
         let mut chosen = NodeSet::new();

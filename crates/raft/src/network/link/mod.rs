@@ -145,7 +145,9 @@ impl Links {
     pub(crate) fn call(
         &self,
         to: Target,
-        (group, kind, body): (GroupId, CallKind, Bytes),
+        group: GroupId,
+        kind: CallKind,
+        body: Bytes,
         urgency: Urgency,
         timeout: Duration,
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {

@@ -55,7 +55,8 @@ impl Substream {
     /// Returns the substream for `input`, and its responses.
     pub(in crate::network) fn new(
         link: &super::Link,
-        (group, followers): (GroupId, Followers),
+        group: GroupId,
+        followers: Followers,
         input: BoxStream<'static, Request>,
         in_flight: Arc<InFlight>,
     ) -> (Self, BoxStream<'static, Response>) {

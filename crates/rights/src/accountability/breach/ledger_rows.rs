@@ -21,7 +21,7 @@ pub(super) fn day_keys(view: &dyn StateView, tenant: Kid) -> Result<Vec<(Day, Ki
     for class in (0..limits::RETENTION_CLASSES_MAX).map(RetentionClass) {
         let mut after = None;
         while let page @ [.., last] =
-            &control::buckets(view, (tenant, class), after.as_ref(), limits::PAGE_MAX)?[..]
+            &control::buckets(view, tenant, class, after.as_ref(), limits::PAGE_MAX)?[..]
         {
             found.extend(page.iter().map(|key| (key.bucket.day, key.kid)));
             after = Some(*last);

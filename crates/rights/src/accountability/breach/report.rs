@@ -207,7 +207,7 @@ impl AccountabilityService {
         // Whatever the rules were, no entry is older than the oldest day key that has not expired.
         let oldest = self.context.groups.control().with_view(|view| {
             let class = control::retention_class(view, &tenant, RETENTION_CLASS)?;
-            control::buckets(view, (tenant, class.unwrap_or_default()), None, 1)
+            control::buckets(view, tenant, class.unwrap_or_default(), None, 1)
         })??;
         let oldest = oldest
             .first()

@@ -91,7 +91,7 @@ impl AccountabilityService {
                 continue;
             } else if self
                 .notifier
-                .settle(&mut batch, (tenant, &erasure_of(&item)?), outcome)?
+                .settle(&mut batch, tenant, &erasure_of(&item)?, outcome)?
                 != Some(true)
             {
                 // A failed request left it, and the recipient was removed before the one that succeeded.
@@ -134,7 +134,7 @@ impl AccountabilityService {
             return Err(ApiError::not_found("erasure_id", "no such erasure"));
         }
         let mut batch = WriteRecords::default();
-        let was_pending = self.notifier.settle(&mut batch, (tenant, erasure), outcome)?;
+        let was_pending = self.notifier.settle(&mut batch, tenant, erasure, outcome)?;
         let missing = || ApiError::not_found("recipient", "the recipient is not notified of this erasure");
         if !was_pending.ok_or_else(missing)? {
             return Ok(false);

@@ -78,7 +78,7 @@ impl AccountabilityService {
         caller.check_recipient(&request.recipient)?;
         let size = page_size(request.page_size)?;
         let groups = 1 + data_lists(&self.context.groups);
-        let start = decode_cursor(&request.page_token, |group, _| group < groups)?;
+        let (list, start) = decode_cursor(&request.page_token, |group, _| group < groups)?;
         let outbox = Outbox::named(self.context.start_call(tenant_id).await?, &request.recipient)?;
         let rules = self.gate.rules(outbox.tenant)?;
         let mut recipients = rules.settings.policy.iter().flat_map(|policy| &policy.recipients);
@@ -123,7 +123,7 @@ impl AccountabilityService {
             void: Vec::new(),
             ends: None,
         };
-        let next_page_token = pull.fill(start).await?;
+        let next_page_token = pull.fill(list, start).await?;
         self.ledger.store_reads(&pull.disclosed).await?;
         self.delete_void(outbox.tenant, pull.void).await?;
         // The log orders two changes correctly even if the clocks of their nodes differ.
@@ -161,7 +161,7 @@ impl AccountabilityService {
 
 impl Pull<'_> {
     /// Reads the control group and then each data group, and returns the token of the next page.
-    async fn fill(&mut self, (list, mut start): (usize, Vec<u8>)) -> ApiResult<String> {
+    async fn fill(&mut self, list: usize, mut start: Vec<u8>) -> ApiResult<String> {
         let context = &self.accountability.context;
         if list == 0 {
             let prefix = self.outbox.name(Collection::Outbox, &[]);

@@ -50,7 +50,8 @@ pub(super) fn run(state: &TenantState) -> Vec<Finding> {
 fn require(
     check: &mut Check,
     state: &TenantState,
-    (kind, party): (Kind, Option<&str>),
+    kind: Kind,
+    party: Option<&str>,
     what: &str,
     missing: Severity,
 ) {
@@ -203,7 +204,8 @@ fn dpo(state: &TenantState) -> Vec<Finding> {
         require(
             &mut check,
             state,
-            (Kind::Dpo, None),
+            Kind::Dpo,
+            None,
             "designation of the data protection officer",
             Severity::Warning,
         );
@@ -230,7 +232,8 @@ fn agreements(state: &TenantState) -> Vec<Finding> {
         require(
             &mut check,
             state,
-            (Kind::Agreement, Some(party)),
+            Kind::Agreement,
+            Some(party),
             &what,
             Severity::Failure,
         );
@@ -253,7 +256,8 @@ fn transfers(state: &TenantState) -> Vec<Finding> {
             TransferBasis::Instrument => require(
                 &mut check,
                 state,
-                (Kind::Scc, Some(&recipient.name)),
+                Kind::Scc,
+                Some(&recipient.name),
                 &what,
                 Severity::Failure,
             ),
@@ -276,7 +280,8 @@ fn dpia(state: &TenantState) -> Vec<Finding> {
     require(
         &mut check,
         state,
-        (Kind::Dpia, None),
+        Kind::Dpia,
+        None,
         "data protection impact assessment",
         missing,
     );
@@ -307,7 +312,8 @@ fn training(state: &TenantState) -> Vec<Finding> {
     require(
         &mut check,
         state,
-        (Kind::Training, None),
+        Kind::Training,
+        None,
         "record of staff training",
         Severity::Warning,
     );
@@ -321,7 +327,8 @@ fn facilities(state: &TenantState) -> Vec<Finding> {
         require(
             &mut check,
             state,
-            (Kind::Facility, Some(site)),
+            Kind::Facility,
+            Some(site),
             &what,
             Severity::Warning,
         );

@@ -33,7 +33,7 @@ impl AccountabilityService {
         let tenant = self.context.start_call(tenant_id).await?;
         let state = self.tenant_state(tenant).await?;
         let record = self
-            .record_of_processing((tenant_id, tenant), &state.policy, &state.documents)
+            .record_of_processing(tenant_id, tenant, &state.policy, &state.documents)
             .await?;
         let mut pack = EvidencePack {
             record: Some(record),

@@ -58,14 +58,15 @@ impl AccountabilityService {
         let documents = self.documents(tenant)?;
         self.ledger.flush_all_ledgers().await?;
         let record = self
-            .record_of_processing((tenant_id, tenant), &policy, &documents)
+            .record_of_processing(tenant_id, tenant, &policy, &documents)
             .await?;
         Ok(GetRecordOfProcessingResponse { record: Some(record) })
     }
 
     pub(super) async fn record_of_processing(
         &self,
-        (tenant_id, tenant): (&TenantId, Kid),
+        tenant_id: &TenantId,
+        tenant: Kid,
         policy: &ProcessingPolicy,
         documents: &[Document],
     ) -> ApiResult<RecordOfProcessing> {

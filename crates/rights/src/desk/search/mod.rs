@@ -199,7 +199,7 @@ impl Search<'_> {
     async fn admit(&self, id: &ConversationId) -> ApiResult<Option<PermittedRead>> {
         let tenant = self.desk.context.known_tenant(self.tenant_id).await?;
         self.desk
-            .admitted((&tenant, &self.reader), id, &self.request.purpose)
+            .admitted(&tenant, &self.reader, id, &self.request.purpose)
             .await
     }
 

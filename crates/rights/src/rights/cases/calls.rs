@@ -333,8 +333,7 @@ impl RightsService {
             if case.outcome != request.outcome {
                 return Err(case_closed());
             }
-            self.store_closed((tenant_id, tenant), &stored, Vec::new())
-                .await?;
+            self.store_closed(tenant_id, tenant, &stored, Vec::new()).await?;
             return Ok(stored.case);
         }
         let is_binding = self
@@ -352,7 +351,7 @@ impl RightsService {
             (case.ground, case.reviewer) = Default::default();
         }
         let writes = Box::pin(self.closing_writes(tenant_id, &mut stored)).await?;
-        self.store_closed((tenant_id, tenant), &stored, writes).await?;
+        self.store_closed(tenant_id, tenant, &stored, writes).await?;
         Ok(stored.case)
     }
 

@@ -52,12 +52,13 @@ impl RightsService {
     /// Stores the writes that close a case, together with its effect. Without writes, it repeats the effect.
     pub(super) async fn store_closed(
         &self,
-        (tenant_id, tenant): (&TenantId, Kid),
+        tenant_id: &TenantId,
+        tenant: Kid,
         stored: &StoredCase,
         writes: Vec<RecordWrite>,
     ) -> ApiResult<()> {
         let case = &stored.case;
-        let kids = self.keys_that_await((tenant_id, tenant), stored).await?;
+        let kids = self.keys_that_await(tenant_id, tenant, stored).await?;
         if kids.is_empty() {
             return match writes.is_empty() {
                 true => Ok(()),
@@ -85,7 +86,8 @@ impl RightsService {
     /// Returns keys whose families contain every status that waits for a case.
     async fn keys_that_await(
         &self,
-        (tenant_id, tenant): (&TenantId, Kid),
+        tenant_id: &TenantId,
+        tenant: Kid,
         stored: &StoredCase,
     ) -> ApiResult<Vec<Kid>> {
         let case = &stored.case;

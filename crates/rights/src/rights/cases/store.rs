@@ -311,7 +311,8 @@ impl RightsService {
     /// Like [`case_of`](Self::case_of), for a call that names no person. It must concern one of the returned keys.
     pub(in crate::rights) async fn case_with_keys(
         &self,
-        (tenant_id, tenant): (&TenantId, Kid),
+        tenant_id: &TenantId,
+        tenant: Kid,
         id: &str,
     ) -> ApiResult<(CaseOf, Option<Vec<Kid>>)> {
         if id.is_empty() {

@@ -25,7 +25,7 @@ use super::stream::{Export, ExportItem};
 const UPLOADS: usize = 64;
 
 /// Replaces the reference of a participant other than the person with their role and number.
-fn anonymise(view: &mut ParticipantView, own: &[Kid], (number, kid): (usize, Kid)) {
+fn anonymise(view: &mut ParticipantView, own: &[Kid], number: usize, kid: Kid) {
     let role = match view.kind {
         ParticipantKind::Visitor => "visitor",
         ParticipantKind::Agent => "agent",
@@ -82,8 +82,8 @@ impl Export {
         if self.is_portable {
             view.desk = Default::default();
         }
-        for (person, known) in view.participants.iter_mut().zip(people.into_iter().enumerate()) {
-            anonymise(person, &own, known);
+        for (person, (number, kid)) in view.participants.iter_mut().zip(people.into_iter().enumerate()) {
+            anonymise(person, &own, number, kid);
         }
         self.summary.conversations += 1;
         self.send(ExportItem::Conversation(Box::new(view)), &[id.kid()].into())
@@ -142,7 +142,7 @@ impl Export {
                 .purposes
                 .get(usize::from(message.purpose))
                 .map_or("", String::as_str);
-            let (is_blocked, is_owner) = self.owners_of(message, &page, (row.principal, purpose))?;
+            let (is_blocked, is_owner) = self.owners_of(message, &page, row.principal, purpose)?;
             Ok((message.participant, self.covers(purpose), is_blocked, is_owner))
         };
         let facts = page.messages.iter().map(facts).collect::<ApiResult<Vec<_>>>()?;
@@ -163,20 +163,18 @@ impl Export {
                 || !self
                     .select_parts(
                         scope,
-                        (
-                            Author {
-                                row: author,
-                                is_owner,
-                            },
-                            is_blocked,
-                        ),
+                        Author {
+                            row: author,
+                            is_owner,
+                        },
+                        is_blocked,
                         &mut message,
                     )
                     .await?
             {
                 continue;
             }
-            anonymise(&mut message.author, scope.own, (number as usize, author.kid));
+            anonymise(&mut message.author, scope.own, number as usize, author.kid);
             self.drop_expired_attachments(id, &mut message).await?;
             let attachments = attachments_of(&message);
             self.summary.messages += 1;
@@ -196,7 +194,8 @@ impl Export {
         &self,
         message: &MessageRow,
         page: &data::Page,
-        (principal, purpose): (Kid, &str),
+        principal: Kid,
+        purpose: &str,
     ) -> ApiResult<(bool, bool)> {
         let author = page
             .participants
@@ -266,7 +265,8 @@ impl Export {
     async fn select_parts(
         &mut self,
         scope: &Scope<'_>,
-        (author, is_blocked): (Author<'_>, bool),
+        author: Author<'_>,
+        is_blocked: bool,
         message: &mut MessageView,
     ) -> ApiResult<bool> {
         let mut is_exported = message.parts.is_empty() && scope.share(author, &[]) != Share::Unrelated;

@@ -81,12 +81,7 @@ mod tests {
     const OWN: Kid = Kid([1; 16]);
     const OTHER: Kid = Kid([2; 16]);
 
-    fn share(
-        is_whole: bool,
-        is_portable: bool,
-        (kid, kind): (Kid, ParticipantKind),
-        about: &[bool],
-    ) -> Share {
+    fn share(is_whole: bool, is_portable: bool, kid: Kid, kind: ParticipantKind, about: &[bool]) -> Share {
         let scope = Scope {
             own: &[OWN],
             profile: Profile::Support,
@@ -100,22 +95,22 @@ mod tests {
 
     #[test]
     fn an_own_conversation_has_the_replies_but_no_third_person() {
-        assert_eq!(share(true, false, (OWN, Visitor), &[]), Share::Content);
-        assert_eq!(share(true, false, (OTHER, Agent), &[]), Share::Content);
-        assert_eq!(share(true, false, (OTHER, Agent), &[false]), Share::Omitted);
-        assert_eq!(share(true, false, (OTHER, Visitor), &[]), Share::Omitted);
-        assert_eq!(share(true, true, (OTHER, Agent), &[true]), Share::Unrelated);
+        assert_eq!(share(true, false, OWN, Visitor, &[]), Share::Content);
+        assert_eq!(share(true, false, OTHER, Agent, &[]), Share::Content);
+        assert_eq!(share(true, false, OTHER, Agent, &[false]), Share::Omitted);
+        assert_eq!(share(true, false, OTHER, Visitor, &[]), Share::Omitted);
+        assert_eq!(share(true, true, OTHER, Agent, &[true]), Share::Unrelated);
     }
 
     #[test]
     fn another_conversation_has_only_what_concerns_the_person() {
-        assert_eq!(share(false, false, (OTHER, Visitor), &[true]), Share::Content);
+        assert_eq!(share(false, false, OTHER, Visitor, &[true]), Share::Content);
         assert_eq!(
-            share(false, false, (OTHER, Visitor), &[true, false]),
+            share(false, false, OTHER, Visitor, &[true, false]),
             Share::Omitted
         );
-        assert_eq!(share(false, false, (OTHER, Visitor), &[]), Share::Unrelated);
-        assert_eq!(share(false, false, (OWN, Agent), &[]), Share::Metadata);
-        assert_eq!(share(false, true, (OWN, Visitor), &[]), Share::Content);
+        assert_eq!(share(false, false, OTHER, Visitor, &[]), Share::Unrelated);
+        assert_eq!(share(false, false, OWN, Agent, &[]), Share::Metadata);
+        assert_eq!(share(false, true, OWN, Visitor, &[]), Share::Content);
     }
 }

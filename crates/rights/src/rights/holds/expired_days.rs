@@ -40,7 +40,7 @@ fn expired_keys(view: &dyn StateView, tenant: &Kid) -> Result<Vec<(Kid, u64)>, F
     'classes: for (class, _, _) in control::retentions(view, tenant)? {
         let mut after = None;
         loop {
-            let page = control::buckets(view, (*tenant, class), after.as_ref(), limits::EXPIRE_KEYS_MAX)?;
+            let page = control::buckets(view, *tenant, class, after.as_ref(), limits::EXPIRE_KEYS_MAX)?;
             for key in &page {
                 if !control::is_day_expired(view, tenant, key.bucket)? {
                     continue 'classes;
@@ -80,7 +80,7 @@ pub(crate) async fn remove_unkept(records: Records<'_>, before: &Done) -> ApiRes
                 None => clearance.clear(Cause::Retention, day).await?.err(),
             };
             if let Some(Obstacle::Hold | Obstacle::Restriction(_)) = obstacle {
-                let mut left = redact_day(records, (tenant, day), earlier).await?;
+                let mut left = redact_day(records, tenant, day, earlier).await?;
                 left.people
                     .extend(delete_records(records, &clearance, day).await?);
                 done.insert(day, Left { releases, ..left });
@@ -92,24 +92,20 @@ pub(crate) async fn remove_unkept(records: Records<'_>, before: &Done) -> ApiRes
 }
 
 /// Redacts the messages of a day, or only those that an earlier call has left.
-async fn redact_day(
-    records: Records<'_>,
-    (tenant, day): (Kid, Kid),
-    earlier: Option<&Left>,
-) -> ApiResult<Left> {
+async fn redact_day(records: Records<'_>, tenant: Kid, day: Kid, earlier: Option<&Left>) -> ApiResult<Left> {
     let groups = records.groups;
     let mut left = Left::default();
     if let Some(earlier) = earlier {
         for &id in &earlier.conversations {
             if let Some(row) = groups.of(&id).ask(ConversationOf(id)).await? {
-                redact_messages(records, (tenant, day), (id, &row), &mut left).await?;
+                redact_messages(records, tenant, day, id, &row, &mut left).await?;
             }
         }
         return Ok(left);
     }
     let mut conversations = Conversations::of(groups, day);
     while let Some((id, row)) = conversations.next().await? {
-        redact_messages(records, (tenant, day), (id, &row), &mut left).await?;
+        redact_messages(records, tenant, day, id, &row, &mut left).await?;
     }
     Ok(left)
 }
@@ -117,8 +113,10 @@ async fn redact_day(
 /// Redacts a conversation's messages of a day, and notes what must stay.
 async fn redact_messages(
     records: Records<'_>,
-    (tenant, day): (Kid, Kid),
-    (id, row): (ConversationId, &ConversationRow),
+    tenant: Kid,
+    day: Kid,
+    id: ConversationId,
+    row: &ConversationRow,
     left: &mut Left,
 ) -> ApiResult<()> {
     let groups = records.groups;

@@ -13,10 +13,7 @@ fn recipients<'a>(policy: &'a ProcessingPolicy, purpose: &Purpose) -> Vec<&'a Re
 }
 
 /// Whether a purpose has changed by more than dropping something.
-fn is_wider(
-    (old_policy, old): (&ProcessingPolicy, &Purpose),
-    (policy, new): (&ProcessingPolicy, &Purpose),
-) -> bool {
+fn is_wider(old_policy: &ProcessingPolicy, old: &Purpose, policy: &ProcessingPolicy, new: &Purpose) -> bool {
     let Purpose {
         description,
         categories,
@@ -73,7 +70,7 @@ pub(super) fn raise(settings: &mut Settings, before: &Settings) {
     };
     for purpose in new.purposes.iter().filter(|it| is_based_on_consent(it)) {
         let has_changed = match old.purposes.iter().find(|it| it.name == purpose.name) {
-            Some(earlier) => is_wider((old, earlier), (new, purpose)),
+            Some(earlier) => is_wider(old, earlier, new, purpose),
             None => before.removed_purposes.iter().any(|it| it.name == purpose.name),
         };
         if !has_changed {

@@ -35,22 +35,26 @@ impl RightsService {
     /// Repeats what the restored data lacks, and adds it to `report`. It can be repeated after a failure.
     pub(super) async fn replay_journal(
         &self,
-        tenant: (&TenantId, Kid),
+        tenant_id: &TenantId,
+        tenant: Kid,
         since: TimeMs,
         report: &mut ConfirmRestoreResponse,
     ) -> ApiResult<()> {
-        self.read_journal((tenant, since), report, None).await
+        self.read_journal(tenant_id, tenant, since, report, None).await
     }
 
     /// Returns the rectifications that the restored data lacks, and changes nothing.
     pub(super) async fn lost_rectifications(
         &self,
-        tenant: (&TenantId, Kid),
+        tenant_id: &TenantId,
+        tenant: Kid,
         since: TimeMs,
     ) -> ApiResult<Vec<LostRectification>> {
         let mut listed = Vec::new();
         self.read_journal(
-            (tenant, since),
+            tenant_id,
+            tenant,
+            since,
             &mut ConfirmRestoreResponse::default(),
             Some(&mut listed),
         )
@@ -60,7 +64,9 @@ impl RightsService {
 
     async fn read_journal(
         &self,
-        ((tenant_id, tenant), since): ((&TenantId, Kid), TimeMs),
+        tenant_id: &TenantId,
+        tenant: Kid,
+        since: TimeMs,
         report: &mut ConfirmRestoreResponse,
         listed: Option<&mut Vec<LostRectification>>,
     ) -> ApiResult<()> {

@@ -30,12 +30,12 @@ impl RightsService {
         let mut statuses = TenantRecords::new(self.context.records(), tenant, Collection::Status);
         while let Some(page) = statuses.next_statuses().await? {
             let repairs = page.into_iter().map(|(kid, _)| {
-                retry_conflicts(move || self.repair((tenant_id, tenant), kid, request.void_consents))
+                retry_conflicts(move || self.repair(tenant_id, tenant, kid, request.void_consents))
             });
             let voided = futures::future::try_join_all(repairs).await?;
             response.voided_consents += voided.into_iter().sum::<u64>();
         }
-        Box::pin(self.replay_journal((tenant_id, tenant), since, &mut response)).await?;
+        Box::pin(self.replay_journal(tenant_id, tenant, since, &mut response)).await?;
         records::propose(&self.context.groups, tenant, RightsAction::ConfirmRestore).await?;
         self.context
             .propagate_fences()
@@ -48,7 +48,8 @@ impl RightsService {
     /// Schedules the cleanup of one key, and returns the number of consents that it voided.
     async fn repair(
         &self,
-        (tenant_id, tenant): (&TenantId, Kid),
+        tenant_id: &TenantId,
+        tenant: Kid,
         kid: Kid,
         void_consents: bool,
     ) -> ApiResult<u64> {

@@ -139,7 +139,7 @@ async fn remove_attributes(
                 .map(|name| RecordWrite::delete(name, Expected::Any))
                 .collect();
             drop(keys);
-            Loss::commit_attributes(journal, (&[], false), writes).await?;
+            Loss::commit_attributes(journal, &[], false, writes).await?;
             removed += 1;
         }
         if last.is_none() {

@@ -245,7 +245,7 @@ impl RightsService {
             .unconfirmed_since
             .filter(|_| request.list_lost_rectifications)
         {
-            Some(since) => Box::pin(self.lost_rectifications((tenant_id, tenant), since)).await?,
+            Some(since) => Box::pin(self.lost_rectifications(tenant_id, tenant, since)).await?,
             None => Vec::new(),
         };
         Ok(GetProcessingPolicyResponse {

@@ -56,7 +56,10 @@ impl Cluster {
 
     async fn announce(&self, new: &PeerIdentity, certificate: &str) -> ApiResult<()> {
         self.await_members(new.node).await?;
-        let claims = (&new.spki_sha256, new.site.as_str());
+        let claims = control::CertificateClaims {
+            spki_sha256: &new.spki_sha256,
+            site: new.site.as_str(),
+        };
         let approvers =
             |view: &dyn eunoe_core::StateView| control::certificate_approvers(view, new.node, claims);
         if let Some(approvers) = self.control().with_view(approvers)?? {

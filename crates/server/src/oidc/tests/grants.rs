@@ -11,7 +11,7 @@ const SOURCES: [(&str, &str, &str); 3] = [
     ("machines", "platform operator dpo", "*"),
 ];
 
-fn config(fixture: &TestIssuer, (name, roles, tenants): (&str, &str, &str)) -> Oidc {
+fn config(fixture: &TestIssuer, name: &str, roles: &str, tenants: &str) -> Oidc {
     let words = |text: &str| Vec::from_iter(text.split(' ').map(str::to_owned));
     Oidc {
         issuer: name.to_owned(),
@@ -25,7 +25,7 @@ fn load(fixtures: &[TestIssuer; 3]) -> Issuers {
     let configs = fixtures
         .iter()
         .zip(SOURCES)
-        .map(|(fixture, source)| config(fixture, source));
+        .map(|(fixture, (name, roles, tenants))| config(fixture, name, roles, tenants));
     configs.map(|config| Issuer::load(&config).unwrap()).collect()
 }
 
@@ -117,10 +117,11 @@ fn only_a_tenants_first_issuer_of_dpos_distinguishes_people() {
 #[test]
 fn a_listed_issuer_needs_a_subject_with_its_prefix_and_may_omit_the_tenant() {
     let fixture = TestIssuer::new();
+    let (name, roles, tenants) = SOURCES[1];
     let issuer = Issuer::load(&Oidc {
         subject_prefix: "staff/".to_owned(),
         default_tenant: TenantId::new("beta").ok(),
-        ..config(&fixture, SOURCES[1])
+        ..config(&fixture, name, roles, tenants)
     })
     .unwrap();
     for (subject, tenant, expected) in [

@@ -16,7 +16,8 @@ const GRANTS: [(&str, &str); 3] = [
     ("dpo platform auditor", "*"),
 ];
 
-fn grant((roles, tenants): (&str, &str)) -> Grant {
+fn grant(authority: usize) -> Grant {
+    let (roles, tenants) = GRANTS[authority];
     let words = |text: &str| Vec::from_iter(text.split(' ').map(str::to_owned));
     Grant::parse(Some(&words(roles)), Some(&words(tenants))).unwrap()
 }
@@ -32,11 +33,11 @@ fn publish(dir: &TempDir) -> [Authority; 2] {
 
 async fn start(dir: &TempDir) -> Server {
     Server::start_with(HandshakeLimits::default(), |tls| {
-        tls.ca_grant = grant(GRANTS[0]);
+        tls.ca_grant = grant(0);
         tls.client_authorities
             .extend([1, 2].map(|number| ClientAuthority {
                 ca: dir.path().join(number.to_string()),
-                grant: grant(GRANTS[number]),
+                grant: grant(number),
             }));
     })
     .await

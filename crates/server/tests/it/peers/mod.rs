@@ -108,9 +108,9 @@ async fn a_part_of_a_root_is_released_or_refused_with_the_reason() {
     let pair = Pair::new().await;
     let ask_for = async |part, node, boot: u8| {
         let boot = BootId([boot; 16]);
-        let requested = (part, SLOT);
+
         pair.client
-            .release_root(node, requested, boot, &TestSigner(NodeId(2)), CALL_TIMEOUT)
+            .release_root(node, part, SLOT, boot, &TestSigner(NodeId(2)), CALL_TIMEOUT)
             .await
     };
     let ask = async |node, boot| ask_for(RootPart::Share, node, boot).await;
@@ -138,10 +138,11 @@ async fn a_certificate_alone_cannot_obtain_root_material() {
     let pair = Pair::new().await;
     let to = pair.server.id;
     // A caller that has node 2's certificate but not the signing key on its disk.
-    let requested = (RootPart::Share, SLOT);
+
     let released = pair.client.release_root(
         to,
-        requested,
+        RootPart::Share,
+        SLOT,
         BootId([0; 16]),
         &TestSigner(NodeId(5)),
         CALL_TIMEOUT,

@@ -29,8 +29,7 @@ impl Envelopes {
     /// Adds the envelopes of a data group's messages and attachments.
     pub(crate) fn record(&mut self, view: &dyn StateView) -> Result<(), Fault> {
         for (id, last) in data::conversation_heads(view, None, usize::MAX)? {
-            let all = (Seq(1), last);
-            for (_, message) in data::messages(view, &id, all, false, usize::MAX, usize::MAX)? {
+            for (_, message) in data::messages(view, &id, Seq(1), last, false, usize::MAX, usize::MAX)? {
                 for section in &message.sections {
                     self.add(view, &id, section.key_set, &section.envelope)?;
                 }

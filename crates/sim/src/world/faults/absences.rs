@@ -20,6 +20,7 @@ use crate::world::disk::Crash;
 use crate::world::net::Micros;
 use crate::world::run::CLIENTS;
 use crate::world::workload::clients::Workload;
+use crate::world::workload::erasures::Timing;
 use crate::world::{World, membership};
 
 /// Timeout for each step.
@@ -216,7 +217,17 @@ async fn destroy_a_chat(mut workload: Workload) {
         request: Some(caller.ledger.state().new_request().0),
     };
     let number = loop {
-        let requested = caller.erase(node, (chat.create.tenant, erase), Some(chat.id), "dpo", (true, 0));
+        let requested = caller.erase(
+            node,
+            chat.create.tenant,
+            erase,
+            Some(chat.id),
+            "dpo",
+            Timing {
+                urgent: true,
+                hold_s: 0,
+            },
+        );
         if let Outcome::Ok(Reply::Erasure(erasure)) = requested.await {
             break erasure.id;
         }

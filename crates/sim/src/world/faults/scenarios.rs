@@ -11,6 +11,7 @@ use crate::history::{Erase, Request, Target};
 use crate::world::net::{Blocked, Micros};
 use crate::world::run::{BOOTSTRAP_MAX, Options, on_own_thread};
 use crate::world::workload::clients::Workload;
+use crate::world::workload::erasures::Timing;
 use crate::world::{BOOTSTRAP_NODES, Shape, World, membership};
 
 /// Timeout for each step of a scenario.
@@ -93,7 +94,17 @@ impl World {
         let tenant = chat.create.tenant;
         let erasing = self.clients.spawn(async move {
             let _recorded = caller
-                .erase(node, (tenant, erase), Some(chat.id), "dpo", (true, 0))
+                .erase(
+                    node,
+                    tenant,
+                    erase,
+                    Some(chat.id),
+                    "dpo",
+                    Timing {
+                        urgent: true,
+                        hold_s: 0,
+                    },
+                )
                 .await;
         });
         self.run_until_finished(STEP_MAX, &erasing);

@@ -14,6 +14,7 @@ use crate::oracle;
 use crate::world::net::Link;
 use crate::world::run::{BOOTSTRAP_MAX, Options, on_own_thread};
 use crate::world::workload::clients::Workload;
+use crate::world::workload::erasures::Timing;
 use crate::world::workload::ledger::KnownChat;
 use crate::world::{World, settings};
 
@@ -67,7 +68,17 @@ impl World {
                 };
                 workload
                     .caller
-                    .erase(fencing, (Tenant(0), erase), Some(chat.id), "dpo", (false, 0))
+                    .erase(
+                        fencing,
+                        Tenant(0),
+                        erase,
+                        Some(chat.id),
+                        "dpo",
+                        Timing {
+                            urgent: false,
+                            hold_s: 0,
+                        },
+                    )
                     .await;
                 tokio::time::sleep(Duration::from_millis(10)).await;
                 append(&workload, tailing, &chat).await;

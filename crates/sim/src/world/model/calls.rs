@@ -12,6 +12,7 @@ use eunoe_node::services::Services;
 use eunoe_proto::policy::{self, LegalBasis};
 use eunoe_proto::rights::{self, CaseOutcome, place_hold_request};
 use eunoe_proto::{accountability, desk};
+use eunoe_rights::desk::changes::Target;
 use eunoe_rights::erasure::cancel::ErasureCanceller;
 use eunoe_rights::erasure::request::{ErasureRequest, ErasureTarget};
 use eunoe_rights::rights::RightsService;
@@ -229,7 +230,7 @@ impl Calls {
                 let request = request!(rights::ReleaseHoldRequest { hold_id: id.clone() });
                 Box::pin(service.release_hold(tenant, request)).await?;
             }
-            Op::Erase(_, wait) => return Box::pin(self.erase((by, who), wait, id)).await,
+            Op::Erase(_, wait) => return Box::pin(self.erase(by, who, wait, id)).await,
             Op::Cancel(_) => Box::pin(self.cancel(&id)).await?,
             Op::Repeat | Op::Pull | Op::Days => {}
         }
@@ -363,7 +364,7 @@ impl Calls {
     }
 
     /// Requests an erasure, and returns its id also if it is deferred. `known` is that of an earlier deferral.
-    async fn erase(&self, (by, who): (By, Who), wait: Wait, known: String) -> ApiResult<String> {
+    async fn erase(&self, by: By, who: Who, wait: Wait, known: String) -> ApiResult<String> {
         let before = self.deferred().await?;
         let request = ErasureRequest {
             target: ErasureTarget::Subject(reference(who)),
@@ -467,7 +468,11 @@ impl Calls {
             title: chat.renames.then(|| text.to_owned())
         });
         Box::pin(self.services.desk.update_conversation(
-            (&self.tenant, &target, &name(chat.purpose)),
+            Target {
+                tenant: &self.tenant,
+                name: &target,
+                purpose: &name(chat.purpose),
+            },
             PLATFORM,
             &change,
         ))

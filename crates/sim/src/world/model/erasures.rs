@@ -83,7 +83,9 @@ impl Model {
     /// Notes a request, which the nodes have answered with the erasure `id`.
     pub(super) fn request_erasure(
         &mut self,
-        (by, who, wait): (By, Who, Wait),
+        by: By,
+        who: Who,
+        wait: Wait,
         id: &str,
         is_deferred: bool,
     ) -> Result<(), &'static str> {

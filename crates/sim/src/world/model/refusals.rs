@@ -46,7 +46,7 @@ impl Model {
             Op::Link {
                 visitor,
                 person: known,
-            } => self.may_link(person(visitor)?, (person(known)?, known)),
+            } => self.may_link(person(visitor)?, person(known)?, known),
             Op::Hold(who) => is_stored(who).and(refuse_if(person(who).is_err(), "ERASED")),
             Op::Close(_, Outcome::Refused) => self.may_overrule(id, actual),
             Op::Cancel(_) => self.may_cancel(id),
@@ -98,7 +98,7 @@ impl Model {
         )
     }
 
-    fn may_link(&self, visitor: Id, (person, who): (Id, Who)) -> Verdict {
+    fn may_link(&self, visitor: Id, person: Id, who: Who) -> Verdict {
         if self.people[self.root(visitor)].who != who {
             refuse_if(
                 self.family(visitor).iter().any(|id| self.people[*id].is_visitor),

@@ -216,7 +216,7 @@ impl Sequence {
                 "the erasure of {who} is deferred: {is_deferred}"
             );
             self.compare_steps(who, &id).await?;
-            self.model.request_erasure((by, who, wait), &id, is_deferred)?;
+            self.model.request_erasure(by, who, wait, &id, is_deferred)?;
         }
         self.model.apply((by, op), &id);
         if let Op::Hold(_) = op {

@@ -24,6 +24,7 @@ use crate::world::net::{Link, Micros};
 use crate::world::run::{BOOTSTRAP_MAX, Options, on_own_thread};
 use crate::world::settings::DATA_GROUPS;
 use crate::world::workload::clients::Workload;
+use crate::world::workload::erasures::Timing;
 use crate::world::workload::ledger::KnownChat;
 use crate::world::workload::request::Caller;
 
@@ -169,7 +170,7 @@ impl World {
             }
         }
         Ok(Recovered {
-            lost_messages: self.check_messages(&chats, (group, started))?,
+            lost_messages: self.check_messages(&chats, group, started)?,
             ran_twice: are_running && were_away,
         })
     }
@@ -229,10 +230,14 @@ impl World {
             target: Target::Chat(chat.create.chat),
             request: Some(Request(u32::MAX)),
         };
-        let request = (chat.create.tenant, erase);
+        let tenant = chat.create.tenant;
+        let timing = Timing {
+            urgent: true,
+            hold_s: 0,
+        };
         let erasing = self.clients.spawn(async move {
             while !matches!(
-                caller.erase(node, request, Some(id), "dpo", (true, 0)).await,
+                caller.erase(node, tenant, erase, Some(id), "dpo", timing).await,
                 Outcome::Ok(_)
             ) {
                 tokio::time::sleep(std::time::Duration::from_millis(100)).await;
@@ -314,7 +319,8 @@ impl World {
     fn check_messages(
         &mut self,
         chats: &[KnownChat],
-        (group, started): (GroupId, Tick),
+        group: GroupId,
+        started: Tick,
     ) -> Result<usize, String> {
         let mut stored = BTreeMap::<Chat, _>::new();
         let mut lost = 0;

@@ -10,6 +10,7 @@ use eunoe_types::Seq;
 use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
 
+use super::erasures::Timing;
 use super::ledger::{File, KnownChat};
 use super::request::Caller;
 use crate::history::{
@@ -309,7 +310,7 @@ impl Workload {
                 let node = self.node();
                 let requested = self
                     .caller
-                    .erase(node, (tenant, erase), id, person, (urgent, hold_s));
+                    .erase(node, tenant, erase, id, person, Timing { urgent, hold_s });
                 match requested.await {
                     // Some clients retry even though the erasure was cancelled.
                     Outcome::Unknown | Outcome::Refused(Refusal::Unavailable | Refusal::Cancelled) => {

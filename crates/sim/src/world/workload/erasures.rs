@@ -12,15 +12,23 @@ use crate::history::{Erase, ErasureNo, Node, Operation, Outcome, Refusal, Reply,
 use crate::world::calls::boxed;
 use crate::world::coverage::Event;
 
+/// When the key of an erasure is to be destroyed.
+#[derive(Clone, Copy)]
+pub(crate) struct Timing {
+    pub(crate) urgent: bool,
+    pub(crate) hold_s: u32,
+}
+
 impl Caller {
     /// Requests an erasure as `person`.
     pub(crate) async fn erase(
         &self,
         node: Node,
-        (tenant, erase): (Tenant, Erase),
+        tenant: Tenant,
+        erase: Erase,
         chat: Option<ConversationId>,
         person: &str,
-        (urgent, hold_s): (bool, u32),
+        timing: Timing,
     ) -> Outcome {
         let call = self.ledger.start(self.client, node, Operation::Erase(erase));
         let target = match (erase.target, chat) {
@@ -33,8 +41,8 @@ impl Caller {
             target,
             request_id: erase.request.map(names::request).unwrap_or_default(),
             reason: 1,
-            urgent,
-            hold_s,
+            urgent: timing.urgent,
+            hold_s: timing.hold_s,
             includes_others: false,
             may_start: true,
             own_ids: false,

@@ -4,7 +4,7 @@ mod attachments;
 pub(crate) mod clients;
 pub(crate) mod desk;
 mod edits;
-mod erasures;
+pub(crate) mod erasures;
 pub(crate) mod ledger;
 mod names;
 pub(crate) mod request;

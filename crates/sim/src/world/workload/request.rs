@@ -19,7 +19,7 @@ use crate::history::{
     Append, Appended, CallId, Chat, Client, Content, Create, Node, Operation, Outcome, Page, Refusal, Reply,
     TailEnd, TailEvent, TailStart,
 };
-use crate::world::calls::{boxed, call, open, ready};
+use crate::world::calls::{Route, boxed, call, open, ready};
 use crate::world::coverage::Event;
 use crate::world::net::{CLIENTS, Host, Net, Process};
 
@@ -61,8 +61,11 @@ pub(super) fn error_outcome(error: &ApiError) -> Outcome {
 }
 
 impl Caller {
-    pub(crate) fn route(node: Node) -> (Host, Host) {
-        (CLIENTS, Host(u64::from(node.0)))
+    pub(crate) fn route(node: Node) -> Route {
+        Route {
+            from: CLIENTS,
+            to: Host(u64::from(node.0)),
+        }
     }
 
     /// Maps a failed call to an outcome in the history.

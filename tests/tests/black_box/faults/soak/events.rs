@@ -46,7 +46,7 @@ impl Soak {
         if step.with_loss {
             self.cluster.machines().drop_some_packets(other);
         }
-        self.apply_event(step, (victim, other), load).await;
+        self.apply_event(step, victim, other, load).await;
         if step.with_loss {
             self.cluster.machines().heal(other);
             self.report.findings.combined_faults += 1;
@@ -55,7 +55,7 @@ impl Soak {
         self.report.note(step.event, victim, from);
     }
 
-    async fn apply_event(&mut self, step: &Step, (victim, other): (u64, u64), load: &Progress) {
+    async fn apply_event(&mut self, step: &Step, victim: u64, other: u64, load: &Progress) {
         match step.event {
             Event::CutOneWay => {
                 self.cluster.machines().cut_one_way(other, victim);

@@ -7,7 +7,7 @@ use tonic::Code;
 
 use super::TENANT;
 use super::chat::NO_ID;
-use super::table::{Row, Rows};
+use super::table::{Row, Rows, rejection};
 use super::world::{World, message, visitor};
 
 pub(super) const APPEND: &str = "/eunoe.chat.v1.ChatService/AppendMessage";
@@ -142,37 +142,37 @@ pub(super) fn refused(world: &World) -> Vec<Row> {
         ..of(&world.erased)
     };
     let id = "message.conversation_id";
-    let reuse = (Code::AlreadyExists, "REQUEST_ID_REUSED", "message.request_id");
+    let reuse = rejection(Code::AlreadyExists, "REQUEST_ID_REUSED", "message.request_id");
     for (name, call, expected) in [
         (
             "an unknown conversation",
             of(NO_ID),
-            (Code::NotFound, "NOT_FOUND", id),
+            rejection(Code::NotFound, "NOT_FOUND", id),
         ),
         (
             "another tenant's conversation",
             of(&world.foreign),
-            (Code::NotFound, "NOT_FOUND", id),
+            rejection(Code::NotFound, "NOT_FOUND", id),
         ),
         (
             "another purpose",
             wrong_purpose,
-            (Code::InvalidArgument, "PURPOSE_NOT_ALLOWED", "message.purpose"),
+            rejection(Code::InvalidArgument, "PURPOSE_NOT_ALLOWED", "message.purpose"),
         ),
         (
             "a closed conversation",
             message(&world.closed, "bert", 97),
-            (Code::FailedPrecondition, "CONVERSATION_CLOSED", ""),
+            rejection(Code::FailedPrecondition, "CONVERSATION_CLOSED", ""),
         ),
         (
             "an erased principal",
             to_erased,
-            (Code::FailedPrecondition, "ERASED", ""),
+            rejection(Code::FailedPrecondition, "ERASED", ""),
         ),
         (
             "an unknown attachment",
             unknown,
-            (Code::NotFound, "NOT_FOUND", "message.parts"),
+            rejection(Code::NotFound, "NOT_FOUND", "message.parts"),
         ),
         ("a request id with another text", reused, reuse),
         ("a request id of another author", by_another, reuse),
@@ -195,7 +195,7 @@ pub(super) fn sequences(world: &World) -> Vec<Row> {
         purpose: "marketing".into(),
         ..good()
     };
-    let predecessor_refused = (Code::Aborted, "PREDECESSOR_REFUSED", "");
+    let predecessor_refused = rejection(Code::Aborted, "PREDECESSOR_REFUSED", "");
     rows.refused(
         "after a rejected message",
         APPEND_MANY,
@@ -221,9 +221,9 @@ pub(super) fn sequences(world: &World) -> Vec<Row> {
     rows.invalid("no message", STREAM, &stream(TENANT), "message");
     rows.invalid("no tenant", STREAM, &stream(""), "tenant");
     rows.absent("an unknown tenant", STREAM, &stream("unknown"), "tenant");
-    let unreadable = (Code::InvalidArgument, "REQUEST_MALFORMED", "");
+    let unreadable = rejection(Code::InvalidArgument, "REQUEST_MALFORMED", "");
     rows.bytes("undecodable bytes", STREAM, vec![0xff; 16], unreadable);
-    let too_large = (Code::ResourceExhausted, "REQUEST_TOO_LARGE", "");
+    let too_large = rejection(Code::ResourceExhausted, "REQUEST_TOO_LARGE", "");
     rows.bytes("6 MiB", STREAM, vec![0; 6 << 20], too_large);
     rows.bytes("6 MiB", APPEND_MANY, vec![0; 6 << 20], too_large);
     rows.caller.timeout = Some("1n");
@@ -233,7 +233,7 @@ pub(super) fn sequences(world: &World) -> Vec<Row> {
         "past the deadline",
         APPEND,
         &again,
-        (Code::DeadlineExceeded, "DEADLINE_EXCEEDED", ""),
+        rejection(Code::DeadlineExceeded, "DEADLINE_EXCEEDED", ""),
     );
     rows.finish()
 }

@@ -9,7 +9,7 @@ use eunoe_proto::chat::{
 };
 use tonic::Code;
 
-use super::table::{Row, Rows};
+use super::table::{Row, Rows, rejection};
 use super::world::{World, visitor};
 use super::{PURPOSE, TENANT};
 
@@ -119,19 +119,19 @@ pub(super) fn creations(world: &World) -> Vec<Row> {
         tenant: TENANT.into(),
         ..support("case/anna", visitor("bert"), PURPOSE)
     };
-    let differs = (Code::AlreadyExists, "CONVERSATION_DIFFERS", "external_ref");
+    let differs = rejection(Code::AlreadyExists, "CONVERSATION_DIFFERS", "external_ref");
     rows.refused("a reference with another principal", CREATE, &taken, differs);
     rows.bytes(
         "undecodable bytes",
         CREATE,
         vec![0xff; 16],
-        (Code::InvalidArgument, "REQUEST_MALFORMED", ""),
+        rejection(Code::InvalidArgument, "REQUEST_MALFORMED", ""),
     );
     let huge = CreateConversationRequest {
         title: "x".repeat(6 << 20),
         ..new()
     };
-    let too_large = (Code::ResourceExhausted, "REQUEST_TOO_LARGE", "");
+    let too_large = rejection(Code::ResourceExhausted, "REQUEST_TOO_LARGE", "");
     rows.refused("6 MiB", CREATE, &huge, too_large);
     rows.finish()
 }
@@ -177,7 +177,7 @@ pub(super) fn conversations(world: &World) -> Vec<Row> {
         purpose: "marketing".into(),
         ..good.clone()
     };
-    let not_allowed = (Code::InvalidArgument, "PURPOSE_NOT_ALLOWED", "purpose");
+    let not_allowed = rejection(Code::InvalidArgument, "PURPOSE_NOT_ALLOWED", "purpose");
     rows.refused("another purpose", GET, &call, not_allowed);
     let call = GetConversationRequest {
         tenant: "unknown".into(),
@@ -185,7 +185,7 @@ pub(super) fn conversations(world: &World) -> Vec<Row> {
     };
     rows.absent("an unknown tenant", GET, &call, "tenant");
     rows.caller.timeout = Some("1n");
-    let late = (Code::DeadlineExceeded, "DEADLINE_EXCEEDED", "");
+    let late = rejection(Code::DeadlineExceeded, "DEADLINE_EXCEEDED", "");
     rows.refused("past the deadline", GET, &good, late);
     rows.finish()
 }
@@ -244,7 +244,7 @@ pub(super) fn lists(world: &World) -> Vec<Row> {
         "another purpose",
         CLOSE,
         &close(Some(by_id(&world.open)), "marketing"),
-        (Code::InvalidArgument, "PURPOSE_NOT_ALLOWED", "purpose"),
+        rejection(Code::InvalidArgument, "PURPOSE_NOT_ALLOWED", "purpose"),
     );
     rows.finish()
 }

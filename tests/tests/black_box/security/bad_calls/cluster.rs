@@ -12,7 +12,7 @@ use eunoe_proto::cluster::{
 };
 use tonic::Code;
 
-use super::table::{Row, Rows};
+use super::table::{Row, Rows, rejection};
 use super::world::World;
 
 pub(super) const GET_STATUS: &str = "/eunoe.cluster.v1.ClusterService/GetStatus";
@@ -127,7 +127,7 @@ fn replicas(rows: &mut Rows) {
 }
 
 fn removals(rows: &mut Rows) {
-    let forbidden = |reason| (Code::FailedPrecondition, reason, "");
+    let forbidden = |reason| rejection(Code::FailedPrecondition, reason, "");
     // Two voters would remain, with no failure tolerance.
     rows.refused("one of three", REMOVE, &removal(1), forbidden("NO_SPARE"));
     let lost = RemoveNodeRequest {
@@ -226,7 +226,7 @@ fn sites(rows: &mut Rows) {
         site: "us/iad/iad1".into(),
         ..record
     };
-    let refusal = (Code::FailedPrecondition, "PLACEMENT", "site");
+    let refusal = rejection(Code::FailedPrecondition, "PLACEMENT", "site");
     rows.refused("a site outside the policy", RECORD_SITE, &outside_policy, refusal);
     let document = RecordDocumentRequest {
         node_id: 1,
@@ -257,7 +257,7 @@ fn times(rows: &mut Rows) {
         rewind: false,
     };
     rows.invalid("no time", CONFIRM_TIME, &at(0), "time_ms");
-    let differ = (Code::FailedPrecondition, "CLOCKS_DIFFER", "");
+    let differ = rejection(Code::FailedPrecondition, "CLOCKS_DIFFER", "");
     rows.refused("a time in 1970", CONFIRM_TIME, &at(1), differ);
     rows.refused("the largest time", CONFIRM_TIME, &at(u64::MAX), differ);
 }
@@ -283,7 +283,7 @@ pub(super) fn changes(world: &World) -> Vec<Row> {
     for (name, call, field) in calls {
         rows.invalid(name, ADD, &call, field);
     }
-    let placement_error = (Code::FailedPrecondition, "PLACEMENT", "certificate");
+    let placement_error = rejection(Code::FailedPrecondition, "PLACEMENT", "certificate");
     for site in ["us/iad/iad1", "ch/zrh/zrh1", "de/eu-central-2/az1"] {
         let call = with(&format!("site/{site}/node/{NO_NODE}"));
         rows.refused(site, ADD, &call, placement_error);
@@ -292,7 +292,7 @@ pub(super) fn changes(world: &World) -> Vec<Row> {
         "an id in use",
         ADD,
         &with("site/de/fra/fra1/node/1"),
-        (Code::AlreadyExists, "NODE_ID_USED", "certificate"),
+        rejection(Code::AlreadyExists, "NODE_ID_USED", "certificate"),
     );
     for node_id in [0, NO_NODE] {
         let name = format!("node {node_id}");
@@ -321,7 +321,7 @@ pub(super) fn changes(world: &World) -> Vec<Row> {
         "to_node_id",
     );
     // The test cluster has no backup destination.
-    let no_destination = (Code::FailedPrecondition, "NO_DESTINATION", "");
+    let no_destination = rejection(Code::FailedPrecondition, "NO_DESTINATION", "");
     rows.refused(
         "without a destination",
         BACKUP,
@@ -354,7 +354,7 @@ pub(super) fn changes(world: &World) -> Vec<Row> {
 
 pub(super) fn unauthorised(world: &World) -> Vec<Row> {
     let mut rows = Rows::of(world.certified("platform"));
-    let refused = (Code::PermissionDenied, "ROLE", "");
+    let refused = rejection(Code::PermissionDenied, "ROLE", "");
     let node_id = 1;
     for role in ["platform", "dpo", "auditor", "agent", "subject"] {
         rows.caller = world.certified(role);

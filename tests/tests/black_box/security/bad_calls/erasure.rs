@@ -9,7 +9,7 @@ use eunoe_proto::erasure::{
 use tonic::Code;
 
 use super::chat::NO_ID;
-use super::table::{Row, Rows};
+use super::table::{Expected, Row, Rows, rejection};
 use super::world::World;
 use super::{OTHER, TENANT};
 
@@ -19,7 +19,7 @@ pub(super) const LIST: &str = "/eunoe.erasure.v1.ErasureService/ListErasures";
 pub(super) const CANCEL: &str = "/eunoe.erasure.v1.ErasureService/CancelErasure";
 pub(super) const WATCH: &str = "/eunoe.erasure.v1.ErasureService/WatchErasure";
 
-const ROLE: (Code, &str, &str) = (Code::PermissionDenied, "ROLE", "");
+const ROLE: Expected<'_> = rejection(Code::PermissionDenied, "ROLE", "");
 
 fn erase(target: Target) -> RequestErasureRequest {
     RequestErasureRequest {
@@ -100,7 +100,7 @@ pub(super) fn malformed(world: &World) -> Vec<Row> {
 
 /// Adds rows for callers whose token has no subject, and for subjects who request their own erasure.
 fn requester_rows(world: &World, rows: &mut Rows) {
-    let unnamed = (Code::PermissionDenied, "SUBJECT", "");
+    let unnamed = rejection(Code::PermissionDenied, "SUBJECT", "");
     rows.caller = World::bearer(&world.issuer.token_with_claim("sub", serde_json::Value::Null));
     rows.refused(
         "a tenant erasure without a named requester",
@@ -154,7 +154,7 @@ pub(super) fn refused(world: &World) -> Vec<Row> {
         request_id: "erasure-1".into(),
         ..erase(anna())
     };
-    let reuse = (Code::AlreadyExists, "REQUEST_ID_REUSED", "request_id");
+    let reuse = rejection(Code::AlreadyExists, "REQUEST_ID_REUSED", "request_id");
     rows.refused("a request id with another target", REQUEST, &reused, reuse);
     rows.refused(
         "a tenant erasure by a platform",
@@ -169,7 +169,7 @@ pub(super) fn refused(world: &World) -> Vec<Row> {
     }
     rows.caller = World::bearer(&world.issuer.token("agent", "agent/bo"));
     rows.refused("agent by token", REQUEST, &erase(anna()), ROLE);
-    let other = (Code::PermissionDenied, "SUBJECT", "target");
+    let other = rejection(Code::PermissionDenied, "SUBJECT", "target");
     rows.caller = World::bearer(&world.issuer.token("subject", "visitor/bert"));
     rows.refused("another subject", REQUEST, &erase(anna()), other);
     rows.refused(
@@ -185,7 +185,7 @@ pub(super) fn refused(world: &World) -> Vec<Row> {
         other,
     );
     rows.caller = world.named(&format!("tenant/{OTHER}/role/dpo"));
-    let tenant = (Code::PermissionDenied, "TENANT", "");
+    let tenant = rejection(Code::PermissionDenied, "TENANT", "");
     rows.refused("another tenant's officer", REQUEST, &erase(anna()), tenant);
     rows.finish()
 }

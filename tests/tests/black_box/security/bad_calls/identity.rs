@@ -10,18 +10,18 @@ use super::caller::Caller;
 use super::chat::{self, GET, LIST_CONVERSATIONS, LIST_MESSAGES, TYPING};
 use super::cluster::GET_STATUS;
 use super::revisions::{self, EDIT, REDACT};
-use super::table::{Row, Rows};
+use super::table::{Expected, Row, Rows, rejection};
 use super::transfers::{self, PUT};
 use super::world::{World, message, visitor};
 use super::{OTHER, TENANT};
 
-const ROLE: (tonic::Code, &str, &str) = (PermissionDenied, "ROLE", "");
-const WRONG_TENANT: (tonic::Code, &str, &str) = (PermissionDenied, "TENANT", "");
+const ROLE: Expected<'_> = rejection(PermissionDenied, "ROLE", "");
+const WRONG_TENANT: Expected<'_> = rejection(PermissionDenied, "TENANT", "");
 
 pub(super) fn unauthenticated(world: &World) -> Vec<Row> {
     let good = chat::get(Some(by_id(&world.open)));
     let mut rows = Rows::of(Caller::default());
-    let unknown = (Unauthenticated, "NO_IDENTITY", "");
+    let unknown = rejection(Unauthenticated, "NO_IDENTITY", "");
     rows.refused("neither certificate nor token", GET, &good, unknown);
     rows.refused(
         "an unknown method without credentials",
@@ -31,10 +31,15 @@ pub(super) fn unauthenticated(world: &World) -> Vec<Row> {
     );
     for text in ["Basic YW5uYTphbm5h", "Bearer", "Bearer a b"] {
         rows.caller.authorization = Some(text.into());
-        rows.refused(text, GET, &good, (Unauthenticated, "TOKEN_MALFORMED", ""));
+        rows.refused(
+            text,
+            GET,
+            &good,
+            rejection(Unauthenticated, "TOKEN_MALFORMED", ""),
+        );
     }
     for (name, token, reason) in world.issuer.bad_tokens() {
-        let expected = (Unauthenticated, reason, "");
+        let expected = rejection(Unauthenticated, reason, "");
         rows.caller = World::bearer(&token);
         rows.refused(name, GET, &good, expected);
         // A valid certificate does not make up for a bad token.
@@ -42,7 +47,7 @@ pub(super) fn unauthenticated(world: &World) -> Vec<Row> {
         rows.refused(&format!("{name}, with a certificate"), GET, &good, expected);
     }
     rows.caller = world.certified("platform");
-    let none = (Unimplemented, "UNIMPLEMENTED", "");
+    let none = rejection(Unimplemented, "UNIMPLEMENTED", "");
     rows.refused(
         "no such method",
         "/eunoe.chat.v1.ChatService/Nothing",
@@ -79,7 +84,7 @@ pub(super) fn roles(world: &World) -> Vec<Row> {
     }
     for role in ["agent", "subject"] {
         rows.caller = world.certified(role);
-        let unnamed = (PermissionDenied, "SUBJECT", "");
+        let unnamed = rejection(PermissionDenied, "SUBJECT", "");
         rows.refused(&format!("{role} without a name"), GET, &good, unnamed);
         rows.caller = World::bearer(&world.issuer.token(role, "visitor/anna"));
         rows.refused(&format!("{role} who writes"), APPEND, &append, ROLE);
@@ -98,7 +103,7 @@ pub(super) fn roles(world: &World) -> Vec<Row> {
 
 pub(super) fn people(world: &World) -> Vec<Row> {
     let mut rows = Rows::of(World::bearer(&world.issuer.token("subject", "visitor/anna")));
-    let other = (PermissionDenied, "SUBJECT", "subject");
+    let other = rejection(PermissionDenied, "SUBJECT", "subject");
     rows.refused(
         "another person's",
         LIST_CONVERSATIONS,
@@ -126,7 +131,7 @@ pub(super) fn people(world: &World) -> Vec<Row> {
         let call = chat::typing(id, Some(visitor("anna")));
         rows.absent("typing in another conversation", TYPING, &call, "conversation_id");
     }
-    let as_another = (PermissionDenied, "SUBJECT", "participant.subject");
+    let as_another = rejection(PermissionDenied, "SUBJECT", "participant.subject");
     let call = chat::typing(&world.open, Some(visitor("bert")));
     rows.refused("as another person", TYPING, &call, as_another);
     // Bo is a participant, but not the conversation's principal.

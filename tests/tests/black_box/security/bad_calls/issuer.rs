@@ -65,14 +65,14 @@ impl Issuer {
     }
 
     /// A valid token of any tenant, with the claim `country`.
-    pub(crate) fn token_in(&self, tenant: &str, (role, person): (&str, &str), country: &str) -> String {
+    pub(crate) fn token_in(&self, tenant: &str, role: &str, person: &str, country: &str) -> String {
         let mut claims = claims(role, person);
         (claims["tenant"], claims["country"]) = (tenant.into(), country.into());
         sign(&self.key, KEY, &claims)
     }
 
     /// A valid token of a further issuer with these keys.
-    pub(crate) fn token_from(&self, issuer: &str, (role, person): (&str, &str)) -> String {
+    pub(crate) fn token_from(&self, issuer: &str, role: &str, person: &str) -> String {
         let mut claims = claims(role, person);
         claims["iss"] = issuer.into();
         sign(&self.key, KEY, &claims)

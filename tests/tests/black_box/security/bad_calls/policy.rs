@@ -3,7 +3,7 @@
 use eunoe_proto::policy::{ListRetentionsRequest, PutRetentionRequest};
 use tonic::Code;
 
-use super::table::{Row, Rows};
+use super::table::{Row, Rows, rejection};
 use super::world::World;
 use super::{OTHER, TENANT};
 
@@ -40,13 +40,13 @@ pub(super) fn rules(world: &World) -> Vec<Row> {
     wrong("too many closed days", "closed_days", |request| {
         request.closed_days = Some(u32::MAX)
     });
-    let other = (Code::FailedPrecondition, "OTHER_VERSION", "after_version");
+    let other = rejection(Code::FailedPrecondition, "OTHER_VERSION", "after_version");
     let request = PutRetentionRequest {
         after_version: Some(7),
         ..put()
     };
     rows.refused("after an unknown version", PUT, &request, other);
-    let role = (Code::PermissionDenied, "ROLE", "");
+    let role = rejection(Code::PermissionDenied, "ROLE", "");
     for name in ["platform", "agent", "subject", "auditor", "operator"] {
         rows.caller = world.certified(name);
         rows.refused(name, PUT, &put(), role);
@@ -59,7 +59,7 @@ pub(super) fn rules(world: &World) -> Vec<Row> {
         rows.refused(name, LIST, &list, role);
     }
     rows.caller = World::bearer(&world.issuer.token("dpo", "someone"));
-    let tenant = (Code::PermissionDenied, "TENANT", "");
+    let tenant = rejection(Code::PermissionDenied, "TENANT", "");
     let foreign = PutRetentionRequest {
         tenant: OTHER.into(),
         ..put()

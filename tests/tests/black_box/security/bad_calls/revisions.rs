@@ -5,7 +5,7 @@ use eunoe_client::types::{EditMessageRequest, Part, RedactMessageRequest, Redact
 use eunoe_proto::chat::{edit_message_request, redact_message_request};
 use tonic::Code;
 
-use super::table::{Row, Rows};
+use super::table::{Row, Rows, rejection};
 use super::world::{World, visitor};
 use super::{PURPOSE, TENANT, chat};
 
@@ -70,7 +70,7 @@ pub(super) fn edits(world: &World) -> Vec<Row> {
     );
     let foreign = edit(&world.foreign, "carl", 1);
     rows.absent("another tenant's", EDIT, &foreign, "conversation");
-    let not_the_author = (Code::PermissionDenied, "NOT_THE_AUTHOR", "author.subject");
+    let not_the_author = rejection(Code::PermissionDenied, "NOT_THE_AUTHOR", "author.subject");
     for name in ["bert", "unknown"] {
         rows.refused(
             "not the author",
@@ -79,16 +79,16 @@ pub(super) fn edits(world: &World) -> Vec<Row> {
             not_the_author,
         );
     }
-    let redacted = (Code::FailedPrecondition, "MESSAGE_REDACTED", "message");
+    let redacted = rejection(Code::FailedPrecondition, "MESSAGE_REDACTED", "message");
     rows.refused("a redacted one", EDIT, &edit(&world.closed, "bert", 1), redacted);
-    let closed = (Code::FailedPrecondition, "CONVERSATION_CLOSED", "");
+    let closed = rejection(Code::FailedPrecondition, "CONVERSATION_CLOSED", "");
     rows.refused(
         "a closed conversation",
         EDIT,
         &edit(&world.closed, "bert", 2),
         closed,
     );
-    let erased = (Code::FailedPrecondition, "ERASED", "");
+    let erased = rejection(Code::FailedPrecondition, "ERASED", "");
     rows.refused("an erased one", EDIT, &edit(&world.erased, "gone", 1), erased);
     rows.finish()
 }
@@ -127,7 +127,7 @@ pub(super) fn redactions(world: &World) -> Vec<Row> {
         purpose: "marketing".into(),
         ..good()
     };
-    let not_allowed = (Code::InvalidArgument, "PURPOSE_NOT_ALLOWED", "purpose");
+    let not_allowed = rejection(Code::InvalidArgument, "PURPOSE_NOT_ALLOWED", "purpose");
     rows.refused("another purpose", REDACT, &wrong_purpose, not_allowed);
     rows.finish()
 }

@@ -7,7 +7,7 @@ use eunoe_proto::rights::{
 };
 use tonic::Code;
 
-use super::table::{Row, Rows};
+use super::table::{Row, Rows, rejection};
 use super::world::World;
 use super::{OTHER, TENANT};
 
@@ -132,14 +132,19 @@ pub(super) fn unauthorised(world: &World) -> Vec<Row> {
         let allowed: Vec<&str> = allowed.split(' ').collect();
         for role in ROLES.into_iter().filter(|role| !allowed.contains(role)) {
             rows.caller = world.certified(role);
-            rows.refused(role, path, &of(TENANT), (Code::PermissionDenied, "ROLE", ""));
+            rows.refused(
+                role,
+                path,
+                &of(TENANT),
+                rejection(Code::PermissionDenied, "ROLE", ""),
+            );
         }
         rows.caller = World::bearer(&world.issuer.token(allowed[0], "someone"));
         rows.refused(
             "for another tenant",
             path,
             &of(OTHER),
-            (Code::PermissionDenied, "TENANT", ""),
+            rejection(Code::PermissionDenied, "TENANT", ""),
         );
         if allowed.contains(&"subject") && !path.ends_with("/GetNotice") {
             rows.caller = World::bearer(&world.issuer.token("subject", "visitor/bert"));
@@ -147,7 +152,7 @@ pub(super) fn unauthorised(world: &World) -> Vec<Row> {
                 "for another person",
                 path,
                 &anna,
-                (Code::PermissionDenied, "SUBJECT", "subject"),
+                rejection(Code::PermissionDenied, "SUBJECT", "subject"),
             );
         }
     }
@@ -171,7 +176,7 @@ pub(super) fn malformed(world: &World) -> Vec<Row> {
         "pre-ticked",
         path,
         &consent,
-        (Code::InvalidArgument, "CONSENT_NOT_AFFIRMATIVE", "preselected"),
+        rejection(Code::InvalidArgument, "CONSENT_NOT_AFFIRMATIVE", "preselected"),
     );
     let restrict = RestrictSubjectRequest {
         tenant: TENANT.into(),

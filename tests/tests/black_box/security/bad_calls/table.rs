@@ -62,6 +62,18 @@ impl Refusal {
     }
 }
 
+/// The [`Refusal`] that a row expects, in a form that can be a constant.
+#[derive(Clone, Copy)]
+pub(super) struct Expected<'a> {
+    code: Code,
+    reason: &'a str,
+    field: &'a str,
+}
+
+pub(super) const fn rejection<'a>(code: Code, reason: &'a str, field: &'a str) -> Expected<'a> {
+    Expected { code, reason, field }
+}
+
 /// A bad call and its expected rejection.
 pub(super) struct Row {
     pub(super) name: String,
@@ -136,35 +148,34 @@ impl Rows {
         name: &str,
         path: &'static str,
         message: &impl Message,
-        (code, reason, field): (Code, &str, &str),
+        expected: Expected<'_>,
     ) {
-        self.bytes(name, path, message.encode_to_vec(), (code, reason, field));
+        self.bytes(name, path, message.encode_to_vec(), expected);
     }
 
     /// Adds a call with an invalid field.
     pub(super) fn invalid(&mut self, name: &str, path: &'static str, message: &impl Message, field: &str) {
-        self.refused(name, path, message, (Code::InvalidArgument, INVALID, field));
+        self.refused(
+            name,
+            path,
+            message,
+            rejection(Code::InvalidArgument, INVALID, field),
+        );
     }
 
     /// Adds a call that names something nonexistent.
     pub(super) fn absent(&mut self, name: &str, path: &'static str, message: &impl Message, field: &str) {
-        self.refused(name, path, message, (Code::NotFound, "NOT_FOUND", field));
+        self.refused(name, path, message, rejection(Code::NotFound, "NOT_FOUND", field));
     }
 
     /// Adds a call with raw bytes, which need not be a valid message.
-    pub(super) fn bytes(
-        &mut self,
-        name: &str,
-        path: &'static str,
-        message: Vec<u8>,
-        (code, reason, field): (Code, &str, &str),
-    ) {
+    pub(super) fn bytes(&mut self, name: &str, path: &'static str, message: Vec<u8>, expected: Expected<'_>) {
         self.rows.push(Row {
             name: name.to_owned(),
             caller: self.caller.clone(),
             path,
             message,
-            expected: Refusal::new(code, reason, field),
+            expected: Refusal::new(expected.code, expected.reason, expected.field),
         });
     }
 

@@ -5,7 +5,7 @@ use eunoe_client::types::AttachmentHeader;
 use eunoe_proto::chat::{GetAttachmentRequest, PutAttachmentRequest, put_attachment_request::Content};
 use tonic::Code;
 
-use super::table::{Row, Rows};
+use super::table::{Row, Rows, rejection};
 use super::world::{World, visitor};
 use super::{PURPOSE, TENANT, chat};
 
@@ -76,14 +76,14 @@ pub(super) fn uploads(world: &World) -> Vec<Row> {
         &put(unknown_message),
         "header.edited_message_id",
     );
-    let closed = (Code::FailedPrecondition, "CONVERSATION_CLOSED", "");
+    let closed = rejection(Code::FailedPrecondition, "CONVERSATION_CLOSED", "");
     rows.refused(
         "a closed conversation",
         PUT,
         &put(header(&world.closed, "bert")),
         closed,
     );
-    let erased = (Code::FailedPrecondition, "ERASED", "");
+    let erased = rejection(Code::FailedPrecondition, "ERASED", "");
     rows.refused(
         "an erased principal",
         PUT,

@@ -170,12 +170,14 @@ impl Node {
         &self,
         person: &Person<'_>,
         method: &MethodDescriptor,
-        (credential, form): (&Credential, Form<'_>),
+        credential: &Credential,
+        form: Form<'_>,
         awaits_content: bool,
     ) -> Response {
         let token = self.issuer.token_in(
             &credential.tenant,
-            (credential.role, &credential.name),
+            credential.role,
+            &credential.name,
             credential.country,
         );
         let caller = Caller {

@@ -177,8 +177,7 @@ async fn call_all(node: &Node, state: State) -> Vec<String> {
             for form in [Form::Full, Form::Sparse].into_iter().chain(heads) {
                 let serves = SERVING.contains(&method.name()) && !matches!(form, Form::HeadsOnly);
                 let awaits_content = state == State::Unblocked && serves;
-                let response =
-                    Box::pin(node.call(&person, method, (&credential, form), awaits_content)).await;
+                let response = Box::pin(node.call(&person, method, &credential, form, awaits_content)).await;
                 responses.push((credential.role, response));
             }
         }

@@ -213,7 +213,7 @@ impl<'a> Person<'a> {
         let call = async |role| {
             let credential = Credential::new(&tenant, role, "setup");
             self.node
-                .call(self, method, (&credential, Form::With(fields)), false)
+                .call(self, method, &credential, Form::With(fields), false)
                 .await
         };
         let response = call("platform").await;

@@ -153,7 +153,7 @@ impl World {
         let number = self.numbers(1).start;
         let state = State::Unblocked;
         let dpo = Credential::new(&state.tenant(), "dpo", "officer");
-        let call = async |person| Box::pin(self.node.call(person, method, (&dpo, Form::Full), false)).await;
+        let call = async |person| Box::pin(self.node.call(person, method, &dpo, Form::Full, false)).await;
         let unknown = Person::without_data(&self.node, state, 2 * number);
         let refusal = call(&unknown).await.error;
         if refusal.is_some_and(|error| error.contains("needs the role"))

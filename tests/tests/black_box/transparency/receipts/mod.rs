@@ -170,12 +170,12 @@ async fn receipts_of_a_person_a_conversation_and_a_tenant_outlive_the_cluster() 
         assert!(names.find_in(receipt, &fs::read(receipt).unwrap()).is_empty());
     }
 
-    assert_receipts_verify(&cluster, &files, &receipts, (&ticket, &nonce)).await;
-    assert_manual_verification_passes(&files, &receipts[0].0, (&ticket, &nonce));
+    assert_receipts_verify(&cluster, &files, &receipts, &ticket, &nonce).await;
+    assert_manual_verification_passes(&files, &receipts[0].0, &ticket, &nonce);
 }
 
 /// Runs the commands of the auditor's guide verbatim on this cluster's files.
-fn assert_manual_verification_passes(files: &AuditFiles, receipt: &Path, (ticket, nonce): (&Path, &Path)) {
+fn assert_manual_verification_passes(files: &AuditFiles, receipt: &Path, ticket: &Path, nonce: &Path) {
     let dir = files.file("by-hand");
     fs::create_dir(&dir).unwrap();
     for (name, file) in [
@@ -201,7 +201,8 @@ async fn assert_receipts_verify(
     cluster: &Cluster,
     files: &AuditFiles,
     receipts: &[(PathBuf, &str)],
-    (ticket, nonce): (&Path, &Path),
+    ticket: &Path,
+    nonce: &Path,
 ) {
     for (receipt, kind) in receipts {
         let (code, output) = files.verify(cluster, receipt, None).await;

@@ -55,7 +55,7 @@ pub(crate) fn monitor(global: &Global, args: &MonitorArgs) -> Result<(), Failure
     // Save only after checking that the state directory belongs to this realm's log.
     state.save()?;
     let mut new_alarms = NewAlarms::default();
-    let read = read_log((&args.directory, &args.policy), &signed, |index, _, entry| {
+    let read = read_log(&args.directory, &args.policy, &signed, |index, _, entry| {
         let found = monitor.feed(index, entry);
         let found = found.map_err(|error| unproved("entries", &error))?;
         state.collect_new_alarms(&found, || monitor.root(), &mut new_alarms);
@@ -106,7 +106,7 @@ fn record_rejected_checkpoints(
     }
     let policy = read_policy(&args.policy)?;
     // The entries list the log's keys. Any error in them is reported later, when they are scanned for alarms.
-    let read = read_log((&args.directory, &args.policy), signed, |_, _, _| Ok(()));
+    let read = read_log(&args.directory, &args.policy, signed, |_, _, _| Ok(()));
     let keys = read.as_ref().map(|(log, _)| log.keys());
     for candidate in &rejected {
         if keys.is_ok_and(|keys| keys.have_signed(candidate)) || policy.verify(candidate).is_ok() {

@@ -252,11 +252,11 @@ pub(crate) fn rolled_back(txn: &mut Txn<'_>, attestation: &VaultRolledBack) -> R
 fn advance_erasures(txn: &mut Txn<'_>, time: TimeMs) -> Result<(), Fault> {
     let status = DestructionStatus::read(txn)?;
     summarize(txn, &status)?;
-    let bounds = status.unattested_bounds();
+    let (unattested, on_evidence) = status.unattested_bounds();
     for (key, id) in erasures_before(txn, table::REKEYED, status.destroyed_before())? {
         let mut row = named_erasure(txn, &id)?;
         if let ErasureState::Rekeyed { epoch, time: rekeyed } = row.state {
-            let grade = grade_of(txn, &row, false, bounds)?;
+            let grade = grade_of(txn, &row, false, unattested, on_evidence)?;
             row.state = ErasureState::Destroyed {
                 epoch,
                 rekeyed,
@@ -271,7 +271,7 @@ fn advance_erasures(txn: &mut Txn<'_>, time: TimeMs) -> Result<(), Fault> {
     }
     for (key, id) in erasures_before(txn, table::DESTROYED, status.full_before())? {
         let mut row = named_erasure(txn, &id)?;
-        let by_all = grade_of(txn, &row, true, bounds)?;
+        let by_all = grade_of(txn, &row, true, unattested, on_evidence)?;
         if let ErasureState::Destroyed { full, grade, .. } = &mut row.state {
             (*full, *grade) = (Some(time), by_all);
             txn.put(ErasureRow::key(&id), row.encode());
@@ -296,7 +296,8 @@ fn grade_of(
     txn: &Txn<'_>,
     row: &ErasureRow,
     is_full: bool,
-    (unattested, on_evidence): (u64, u64),
+    unattested: u64,
+    on_evidence: u64,
 ) -> Result<Grade, Fault> {
     let key = key_state(txn, &row.target)?.ok_or_else(|| Fault::broken("an erased key is missing"))?;
     let is_before = |epoch: u64| -> Result<bool, Fault> {

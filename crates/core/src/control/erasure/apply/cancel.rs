@@ -85,7 +85,8 @@ pub(crate) fn cancel(txn: &mut Txn<'_>, at: LogPosition, request: &CancelErasure
 pub(super) fn mark_superseded(
     txn: &mut Txn<'_>,
     earlier: &ErasureId,
-    (later, kind): (&ErasureId, u8),
+    later: &ErasureId,
+    kind: u8,
 ) -> Result<(), Fault> {
     let is_same_name = earlier != later && erasure(txn, earlier)?.is_some_and(|row| row.kind == kind);
     if !is_same_name || !Capability::SupersededErasures.is_enabled(txn)? {

@@ -67,7 +67,7 @@ pub(crate) fn request_by_rule(
     };
     txn.put(erasure_of_key(&request.tenant, row.number), request.id.0.to_vec());
     if !request.two_people {
-        fence_target(txn, at, (request, rule), &mut row)?;
+        fence_target(txn, at, request, rule, &mut row)?;
     }
     txn.put(ErasureRow::key(&request.id), row.encode());
     Ok(Ok(Reply::Erasure {
@@ -100,7 +100,7 @@ fn repeated_request(
         }
         known.urgent |= request.urgent;
         known.hold_s = known.hold_s.max(request.hold_s);
-        fence_target(txn, at, (request, None), &mut known)?;
+        fence_target(txn, at, request, None, &mut known)?;
         txn.put(ErasureRow::key(&request.id), known.encode());
     } else if overlap::joins(txn, request, &known)? {
         overlap::join(txn, request, known);
@@ -151,7 +151,8 @@ fn count(txn: &Txn<'_>, tenant: &Kid) -> Result<u64, Fault> {
 fn fence_target(
     txn: &mut Txn<'_>,
     at: LogPosition,
-    (request, rule): (&RequestErasure, Option<u64>),
+    request: &RequestErasure,
+    rule: Option<u64>,
     row: &mut ErasureRow,
 ) -> Result<(), Fault> {
     let id = &request.id;
@@ -168,7 +169,7 @@ fn fence_target(
         if may_be_fenced(txn, &key)? || overlap::takes_over(txn, id, kid)? {
             fence(txn, at, id, row, kid)?;
         } else if let KeyState::Fenced { erasure, .. } = key.state {
-            cancel::mark_superseded(txn, &erasure, (id, row.kind))?;
+            cancel::mark_superseded(txn, &erasure, id, row.kind)?;
         }
     }
     // This fences all of a typical subject's keys in the same command, under each key of the name.
@@ -274,7 +275,7 @@ fn fence_more(txn: &mut Txn<'_>, at: LogPosition, id: &ErasureId, row: &mut Eras
         {
             // The check of ancestors does not prevent cancelling that erasure, because it may have reached
             // the key through another owner.
-            cancel::mark_superseded(txn, &own, (id, named_erasure(txn, &own)?.kind))?;
+            cancel::mark_superseded(txn, &own, id, named_erasure(txn, &own)?.kind)?;
         }
     }
     match found.last() {

@@ -7,7 +7,7 @@ use crate::control::custody::apply::node_keys::{self, record_attestation};
 use crate::control::custody::attestation::NodeAttestation as _;
 use crate::control::membership::approval::{ApprovalRow, NodeApproval, approvers};
 use crate::control::membership::recovery;
-use crate::control::membership::tls_key::is_new_key;
+use crate::control::membership::tls_key::{CertificateClaims, is_new_key};
 use crate::control::query::{is_admitted, node};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::residency::apply::index;
@@ -29,7 +29,10 @@ pub(crate) fn record_approval(txn: &mut Txn<'_>, approval: &NodeApproval) -> Res
     if !is_approver || is_suspended(txn, approval.node)? {
         return Ok(Err(Rejection::NoSuchNode));
     }
-    let claims = (&approval.spki_sha256, &*approval.site);
+    let claims = CertificateClaims {
+        spki_sha256: &approval.spki_sha256,
+        site: &approval.site,
+    };
     if node(txn, approval.candidate)?.is_some() && !is_new_key(txn, approval.candidate, claims)? {
         return Ok(Err(Rejection::NodeIdUsed));
     }
@@ -84,7 +87,11 @@ pub(super) fn consume_approvals(
     // The proposer chooses the command's time. An approval that the group knows to have expired must stay
     // expired.
     let time = time.max(newest_time(txn)?);
-    if !consume_majority(txn, &approvers, new.id, (&new.spki_sha256, &new.site), time)? {
+    let claims = CertificateClaims {
+        spki_sha256: &new.spki_sha256,
+        site: &new.site,
+    };
+    if !consume_majority(txn, &approvers, new.id, claims, time)? {
         return Ok(Err(Rejection::NotApproved));
     }
     Ok(Ok(Some(approvers.len() as u64)))
@@ -95,7 +102,7 @@ pub(super) fn consume_majority(
     txn: &mut Txn<'_>,
     approvers: &[NodeId],
     candidate: NodeId,
-    claims: (&[u8; 32], &str),
+    claims: CertificateClaims<'_>,
     time: TimeMs,
 ) -> Result<bool, Fault> {
     let mut agreeing = 0;

@@ -6,7 +6,7 @@ use super::approval::consume_majority;
 use crate::Txn;
 use crate::control::membership::approval::all_approvers;
 use crate::control::membership::tls_key::{
-    KeyChange, KeyCommand, PendingKeyRow, TlsKeyStatus, retired_row_key, tls_key_status,
+    CertificateClaims, KeyChange, KeyCommand, PendingKeyRow, TlsKeyStatus, retired_row_key, tls_key_status,
 };
 use crate::control::query::node;
 use crate::control::reply::{Answer, Rejection, Reply};
@@ -37,7 +37,10 @@ fn announce(txn: &mut Txn<'_>, row: &NodeRow, change: &KeyChange) -> Result<Answ
     // The leaf has the time at which the approvals were counted, so that a verifier counts the same ones.
     let time = change.time.max(newest_time(txn)?);
     let approvers = all_approvers(txn)?;
-    let claims = (&change.spki_sha256, &*row.site);
+    let claims = CertificateClaims {
+        spki_sha256: &change.spki_sha256,
+        site: &row.site,
+    };
     if !consume_majority(txn, &approvers, row.id, claims, time)? {
         return Ok(Err(Rejection::NotApproved));
     }

@@ -22,7 +22,8 @@ pub(super) fn place(
     txn: &mut Txn<'_>,
     at: LogPosition,
     command: &RightsCommand,
-    (id, new): (&HoldId, &HoldRow),
+    id: &HoldId,
+    new: &HoldRow,
     writes: &[RecordWrite],
 ) -> Result<Answer, Fault> {
     if let Some(known) = hold(txn, &command.tenant, id)? {

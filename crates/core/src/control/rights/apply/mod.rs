@@ -24,7 +24,7 @@ pub(in crate::control) fn apply(
     }
     match &command.action {
         RightsAction::Write(batch) => records::write(txn, at, command, batch),
-        RightsAction::PlaceHold { id, hold, writes } => holds::place(txn, at, command, (id, hold), writes),
+        RightsAction::PlaceHold { id, hold, writes } => holds::place(txn, at, command, id, hold, writes),
         RightsAction::Pin { id, are_people, keys } => holds::pin(txn, command, id, keys, *are_people),
         RightsAction::ReleaseHold(id) => holds::release(txn, command, id),
         RightsAction::ConfirmRestore => records::confirm_restore(txn, command),

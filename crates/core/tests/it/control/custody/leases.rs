@@ -144,13 +144,13 @@ fn expiry_waits_for_the_lease_duration_of_the_process_itself() {
     // These waits are too short for this process, even those that would cover the waiting node's own lease.
     for waited_ms in [0, 32_300, 62_599] {
         assert_eq!(
-            group.expire_lease_after(3, (BOOT, 1), waited_ms),
+            group.expire_lease_after(3, BOOT, 1, waited_ms),
             Reply::Rejected(Rejection::LeaseNotExpired)
         );
     }
     assert_eq!(group.rows, before);
     assert!(!is_destroyed(&group, 0));
-    assert_eq!(group.expire_lease_after(3, (BOOT, 1), 62_600), Reply::Done);
+    assert_eq!(group.expire_lease_after(3, BOOT, 1, 62_600), Reply::Done);
     assert!(is_destroyed(&group, 0));
 }
 

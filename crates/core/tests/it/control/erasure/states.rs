@@ -454,10 +454,10 @@ fn a_key_on_a_frozen_page_waits_for_the_end_of_the_attempt() {
         group.create(kid(3), None, vec![row(2, 5, 1, b"row")]),
         KeyOutcome::Exists
     );
-    let rows = control::leaf_rows(&group.rows, (2, 5, 1), None, 9).expect("reads");
+    let rows = control::leaf_rows(&group.rows, 2, 5, 1, None, 9).expect("reads");
     assert_eq!(rows, [([8; 16], b"row".to_vec())]);
     assert!(
-        control::leaf_rows(&group.rows, (2, 5, 1), Some(&[8; 16]), 9)
+        control::leaf_rows(&group.rows, 2, 5, 1, Some(&[8; 16]), 9)
             .expect("reads")
             .is_empty()
     );

@@ -8,6 +8,7 @@ use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{ChildKind, Parent, ParticipantKind};
 use eunoe_node::services::Services;
 use eunoe_proto::desk::{InboxFilter, ListInboxRequest, SearchMessagesRequest, UpdateConversationRequest};
+use eunoe_rights::desk::changes::Target;
 use eunoe_rights::erasure::request::{ErasureRequest, ErasureTarget};
 use eunoe_types::{ConversationId, Role, Seq, TenantId, TimeMs};
 
@@ -164,7 +165,11 @@ impl Ticket {
         let tenant = &names::tenant(TENANT);
         let name = &ConversationName::Id(self.id);
         let by = &Caller::PLATFORM;
-        let target = (tenant, name, PURPOSE);
+        let target = Target {
+            tenant,
+            name,
+            purpose: PURPOSE,
+        };
         let view = match change {
             Change::Create => {
                 let new = names::conversation(&Create {

@@ -285,12 +285,12 @@ impl Client {
     /// Reads on all nodes concurrently and without a pause, so that the reads race the spread of the last
     /// change. Counts the event for each node that shows what is expected.
     async fn check(&self, who: Who, look: Look, expected: Expected, event: Event) {
-        let read = |node: Node| self.check_node(node, (who, look), expected, event);
+        let read = |node: Node| self.check_node(node, who, look, expected, event);
         let reads: Vec<_> = self.nodes.iter().copied().map(read).collect();
         let _checked = tokio::time::timeout(READ_TIMEOUT, futures::future::join_all(reads)).await;
     }
 
-    async fn check_node(&self, node: Node, (who, look): (Who, Look), expected: Expected, event: Event) {
+    async fn check_node(&self, node: Node, who: Who, look: Look, expected: Expected, event: Event) {
         let caller = &self.workload.caller;
         let ticket = self.ticket;
         let call = caller.call_services(node, move |services| {

@@ -75,7 +75,7 @@ async fn read(workload: &mut Workload, case: &Case, country: Country) -> Option<
                 country,
                 ..Caller::PLATFORM
             };
-            case.read(&services, (&names::tenant(TENANT), &caller), Purpose::Support)
+            case.read(&services, &names::tenant(TENANT), &caller, Purpose::Support)
                 .await?;
             let answered = services.ledger.now();
             Ok((received.min(answered), received.max(answered)))

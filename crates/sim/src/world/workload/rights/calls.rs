@@ -167,7 +167,7 @@ impl Case {
             Act::Append(purpose, text) => {
                 return Box::pin(self.append(services, tenant, purpose, text)).await;
             }
-            Act::Read(purpose) => return Box::pin(self.read(services, (tenant, by), purpose)).await,
+            Act::Read(purpose) => return Box::pin(self.read(services, tenant, by, purpose)).await,
             Act::Inspect => unreachable!("an inspection does not use the services"),
         }
         Ok(Answer::Done)
@@ -280,7 +280,8 @@ impl Case {
     pub(super) async fn read(
         &self,
         services: &Services,
-        (tenant, by): (&TenantId, &caller::Caller),
+        tenant: &TenantId,
+        by: &caller::Caller,
         purpose: Purpose,
     ) -> ApiResult<Answer> {
         let request = PageRequest {
