@@ -150,7 +150,8 @@ impl Cluster {
                     .any(|it| it.leader != it.preferred_leader);
             let now = Vec::from_iter(status.groups.into_iter().map(|it| (it.replicas, it.leader)));
             if is_moving || now != before {
-                (before, since) = (now, Instant::now());
+                before = now;
+                since = Instant::now();
             }
             tokio::time::sleep(BALANCED_FOR / 5).await;
         }

@@ -195,7 +195,8 @@ impl<'a> Store<'a> {
                     ..Default::default()
                 };
                 let page = self.dpo.find_subjects(request).await?;
-                (found, page_token) = (found + page.subjects.len(), page.next_page_token);
+                found = found + page.subjects.len();
+                page_token = page.next_page_token;
             } else {
                 let tomorrow = SystemTime::now() + Duration::from_secs(86_400);
                 let request = SearchMessagesRequest {
@@ -206,7 +207,8 @@ impl<'a> Store<'a> {
                     ..Default::default()
                 };
                 let page = self.platform.search_messages(request).await?;
-                (found, page_token) = (found + page.hits.len(), page.next_page_token);
+                found = found + page.hits.len();
+                page_token = page.next_page_token;
             }
             if page_token.is_empty() {
                 return Ok(found);

@@ -112,7 +112,8 @@ proptest! {
 fn data_with_splits_has_version_2_and_a_part_for_each_group() {
     let with = |groups: u32, splits: &[u32]| {
         let mut set = keys();
-        (set.header.kind, set.splits) = (BackupSetKind::Data, splits.iter().copied().map(GroupId).collect());
+        set.header.kind = BackupSetKind::Data;
+        set.splits = splits.iter().copied().map(GroupId).collect();
         set.parts = Vec::from_iter((1..=groups).map(|id| Part {
             group: GroupId(id),
             ..set.parts[0].clone()

@@ -78,7 +78,8 @@ impl Attempts {
         match self.last_rejection.take() {
             Some(mut last_rejection) if last.code == ErrorCode::DeadlineExceeded => {
                 // Only the last attempt's own error determines whether it took effect.
-                (last_rejection.retry, last_rejection.outcome) = (last.retry, last.outcome);
+                last_rejection.retry = last.retry;
+                last_rejection.outcome = last.outcome;
                 last_rejection
             }
             Some(_) | None => last,

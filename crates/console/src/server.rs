@@ -155,7 +155,8 @@ async fn identify(
         _ => match sign_in.user(id).await {
             Ok(user) => {
                 // The console's own certificate would only limit what the token allows.
-                (visit.global.token, visit.global.role) = (Some(user.token), None);
+                visit.global.token = Some(user.token);
+                visit.global.role = None;
                 visit.global.tenant = visit.global.tenant.take().or(user.tenant);
                 visit.user = Some(user.name);
                 return Ok(None);

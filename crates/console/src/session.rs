@@ -79,7 +79,8 @@ impl Session {
     /// Asks a node whether it accepts the token, and for which tenant.
     pub(crate) async fn verify(&mut self, global: &Global) -> Result<(), String> {
         let mut global = global.clone();
-        (global.token, global.role) = (Some(self.user.token.clone()), None);
+        global.token = Some(self.user.token.clone());
+        global.role = None;
         let described = ask(async {
             let client = operator_client(&global, None).await?;
             Ok::<_, Problem>(client.cluster().describe_caller().await?)
@@ -133,9 +134,13 @@ impl Session {
                     *self = new;
                 }
                 // The provider has ended the user's session.
-                Err(Unissued::Refused(_)) => (self.refresh, self.until) = (None, SystemTime::UNIX_EPOCH),
+                Err(Unissued::Refused(_)) => {
+                    self.refresh = None;
+                    self.until = SystemTime::UNIX_EPOCH;
+                }
                 Err(Unissued::Unavailable(line)) => {
-                    (problem, self.refresh_at) = (line, self.until.min(clock() + RETRY_DELAY));
+                    problem = line;
+                    self.refresh_at = self.until.min(clock() + RETRY_DELAY);
                 }
             }
         }

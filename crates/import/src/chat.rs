@@ -417,7 +417,8 @@ mod tests {
     #[test]
     fn missing_times_come_from_the_neighbours_and_closing_follows_the_turns() {
         let mut chat = chat(&[("a", None), ("", Some(5)), ("b", Some(9)), ("a", None)]);
-        (chat.is_closed, chat.closed_at) = (true, Some(7));
+        chat.is_closed = true;
+        chat.closed_at = Some(7);
         chat.complete().unwrap();
         let times: Vec<_> = chat.turns.iter().filter_map(|turn| turn.time).collect();
         assert_eq!(times, [5, 5, 9, 9]);

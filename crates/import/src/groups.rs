@@ -174,8 +174,10 @@ fn merge(chat: &mut Chat, mut later: Chat) {
         chat.place = later.place;
     }
     if later.created_at.is_some() {
-        (chat.created_at, chat.title) = (later.created_at, later.title);
-        (chat.is_closed, chat.closed_at) = (later.is_closed, later.closed_at);
+        chat.created_at = later.created_at;
+        chat.title = later.title;
+        chat.is_closed = later.is_closed;
+        chat.closed_at = later.closed_at;
         chat.updated_at = later.updated_at;
     }
     if !later.participants.is_empty() {

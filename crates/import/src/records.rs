@@ -106,7 +106,10 @@ impl Records {
         while let Some(byte) = self.peek()? {
             match (self.layout, byte) {
                 (_, byte) if byte.is_ascii_whitespace() => {}
-                (Layout::Undecided, b'[') => (self.layout, self.index) = (Layout::Array, 0),
+                (Layout::Undecided, b'[') => {
+                    self.layout = Layout::Array;
+                    self.index = 0;
+                }
                 (Layout::Array, b']') => self.layout = Layout::Undecided,
                 (Layout::Array, b',') => {}
                 (Layout::Undecided | Layout::Lines | Layout::Indented | Layout::Array, _) => {

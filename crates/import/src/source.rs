@@ -258,7 +258,8 @@ impl<'a> Chats<'a> {
             .add(decoded.as_ref().map_or("", |decoded| decoded.text.as_str()));
         let chat = decoded.and_then(|decoded| {
             let mut chat = self.parse(place, &decoded, settings)?;
-            (chat.origin, chat.file) = (self.read.origin(&self.file_digest), Some(self.file_digest));
+            chat.origin = self.read.origin(&self.file_digest);
+            chat.file = Some(self.file_digest);
             Ok(chat)
         });
         Ok(Some(chat.map_err(|malformed| malformed.at(place))))

@@ -139,7 +139,9 @@ async fn change_key(
     .await?;
 
     let entry = manager.record.node_mut(id);
-    (entry.spki_sha256, entry.next_spki_sha256, entry.key_generation) = (key, None, node.key_generation);
+    entry.spki_sha256 = key;
+    entry.next_spki_sha256 = None;
+    entry.key_generation = node.key_generation;
     manager.save().await?;
     delete_certificate(manager, &name).await
 }

@@ -161,7 +161,8 @@ mod tests {
         };
         for node in nodes(members) {
             let member = record.node_mut(node.id);
-            (member.site, member.admitted) = (node.site, true);
+            member.site = node.site;
+            member.admitted = true;
         }
         let mut release = Release {
             nodes: nodes(listed),
@@ -189,7 +190,8 @@ mod tests {
         assert_eq!(joining(&release), [].into(), "no job could add them");
         release.operator_secret = Some(String::new());
         assert_eq!(joining(&release), [8, 10].into());
-        (release.replicas, release.nodes[0].join) = (Some(Replicas::default()), true);
+        release.replicas = Some(Replicas::default());
+        release.nodes[0].join = true;
         assert_eq!(joining(&release), [7, 8, 10].into());
     }
 
@@ -228,8 +230,10 @@ mod tests {
         assert!(refusal(THREE, THREE, &[1], manual).contains("3 endangers"));
         assert!(refusal(&[1, 2], &[1, 2], &[1], manual).starts_with("dropping 2 endangers"));
         assert_eq!(refusal(THREE, THREE, &[1, 2], manual), "");
-        let confirmed =
-            |release: &mut Release| (release.operator_secret, release.removed_nodes) = (None, vec![2, 3]);
+        let confirmed = |release: &mut Release| {
+            release.operator_secret = None;
+            release.removed_nodes = vec![2, 3];
+        };
         assert_eq!(refusal(THREE, &[1], &[1], confirmed), "");
     }
 

@@ -83,7 +83,8 @@ pub fn inclusion_proof<S: HashSource + ?Sized>(
             len = left;
         } else {
             proof.push(subtree_root(source, start, left)?);
-            (start, len) = (start + left, len - left);
+            start = start + left;
+            len = len - left;
         }
     }
     proof.reverse();
@@ -112,7 +113,8 @@ pub fn consistency_proof<S: HashSource + ?Sized>(
             len = left;
         } else {
             proof.push(subtree_root(source, start, left)?);
-            (start, len) = (start + left, len - left);
+            start = start + left;
+            len = len - left;
             is_old_root = false;
         }
     }

@@ -75,7 +75,8 @@ pub(crate) async fn scrub(shared: Arc<NodeContext>, file: Option<PathBuf>) -> Re
             if let Err(error) = shared.blocking(move || fs::write(file, bytes)).await? {
                 tracing::debug!(%error, "the position of the scrub was not saved");
             }
-            (saved, save_due) = (positions, Instant::now() + SAVE_INTERVAL);
+            saved = positions;
+            save_due = Instant::now() + SAVE_INTERVAL;
         }
         // The groups are gone when the node is shutting down.
         let Ok(stored) = shared

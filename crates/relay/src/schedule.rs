@@ -104,7 +104,8 @@ impl Schedule {
         self.round.attempted.insert(notification.id.clone());
         self.round.has_delivered = true;
         self.backoffs.remove(&notification.id);
-        (self.pauses, self.paused_until) = (delays(PAUSE_MIN, PAUSE_MAX), None);
+        self.pauses = delays(PAUSE_MIN, PAUSE_MAX);
+        self.paused_until = None;
     }
 
     /// Records a failed attempt. `retry_after` is the delay that the endpoint asked for, which pauses all requests.

@@ -182,7 +182,9 @@ mod tests {
             erasure.fence_time = at(2);
         }
         if state >= ErasureState::Rekeyed {
-            (erasure.rekey_time, erasure.epoch, erasure.keys_left) = (at(3), Some(7), 0);
+            erasure.rekey_time = at(3);
+            erasure.epoch = Some(7);
+            erasure.keys_left = 0;
             erasure.missing_nodes = vec![2, 3];
         }
         if state >= ErasureState::Destroyed {
@@ -235,7 +237,8 @@ mod tests {
         );
         assert_eq!(erasure_json(&shown)["hold_ends_at_ms"], 9_000);
         shown.set_state(ErasureState::Cancelled);
-        (shown.cancel_time, shown.keys_left) = (at(5), 0);
+        shown.cancel_time = at(5);
+        shown.keys_left = 0;
         assert_eq!(
             erasure_text(&shown),
             "0e0e0e0e0e0e0e0e0e0e0e0e0e0e0e0e  SUBJECT  CANCELLED  1970-01-01T00:00:05Z  0 of 5 keys left"

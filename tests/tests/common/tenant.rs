@@ -289,7 +289,8 @@ impl<'a> Tenant<'a> {
             .dir()
             .join(option.trim_start_matches("--token-file "));
         let mut context = self.cluster.context("platform", self.name, node);
-        (context.certificate, context.token) = (None, Some(Token::Path(file)));
+        context.certificate = None;
+        context.token = Some(Token::Path(file));
         connect(context).await
     }
 

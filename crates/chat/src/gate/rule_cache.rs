@@ -104,7 +104,8 @@ impl RuleCache {
         if let Some(stored) = stored {
             match records.open(name, stored)? {
                 Some(settings) => {
-                    (rules.settings, rules.settings_index) = (settings.value, settings.written.index)
+                    rules.settings = settings.value;
+                    rules.settings_index = settings.written.index
                 }
                 // The tenant is fenced. A cancellation makes the record readable again without changing it.
                 None => return Ok(Arc::new(rules)),

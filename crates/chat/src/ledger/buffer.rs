@@ -237,7 +237,8 @@ impl Ledger {
                 }
             });
         let is_covered = tally.is_open && now >= tally.first;
-        (tally.first, tally.last) = (tally.first.min(now), tally.last.max(now));
+        tally.first = tally.first.min(now);
+        tally.last = tally.last.max(now);
         tally.reads += 1;
         if opens && !tally.is_open && state.open.len() < self.open_max {
             tally.is_open = true;
@@ -315,7 +316,8 @@ impl Ledger {
             ..
         } = &mut *self.state();
         *oldest_taken = oldest_queued.take();
-        (*taken, *round) = (queue.len(), *round + 1);
+        *taken = queue.len();
+        *round = *round + 1;
         let with_tally = |key: Key| {
             let tally = entries.get_mut(&key)?;
             tally.is_queued = false;
@@ -340,7 +342,8 @@ impl Ledger {
                 Some(_) | None => {}
             }
         }
-        (state.taken, state.oldest_taken) = (0, None);
+        state.taken = 0;
+        state.oldest_taken = None;
         let is_crowded = state.entries.len() - state.open.len() >= ENTRIES_MAX;
         if is_crowded || std::mem::replace(&mut state.swept, hour) != hour {
             state

@@ -27,7 +27,8 @@ fn change(kind: ChangeKind, conversation: Option<ConversationId>) -> Change {
 /// Removes what an entry would keep of a person who erases themselves.
 fn without_erased(mut visit: Visit, target: Kid) -> Visit {
     if visit.reader.role == Role::Subject || visit.reader.person == Some(target) {
-        (visit.reader.person, visit.country) = (None, None);
+        visit.reader.person = None;
+        visit.country = None;
     }
     visit
 }

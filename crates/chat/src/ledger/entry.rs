@@ -57,10 +57,13 @@ pub(super) fn record(tenant: &Tenant, key: &Key, tally: &Tally) -> (RecordName, 
     let hour = u32::try_from(key.hour).unwrap_or(u32::MAX).to_be_bytes();
     let access = keyed(tenant, "access", &[&key.owner.0, &hour, &entry.encode_to_vec()]);
     let id = [&hour[..], &access[..ACCESS_BYTES - hour.len()], &tally.suffix].concat();
-    (entry.first_ms, entry.last_ms, entry.reads) = (tally.first.0, tally.last.0, tally.reads);
+    entry.first_ms = tally.first.0;
+    entry.last_ms = tally.last.0;
+    entry.reads = tally.reads;
     if tally.is_open {
         // Every reader, even one of an earlier release, then takes the entry to last until the hour ends.
-        (entry.open, entry.last_ms) = (true, (key.hour + 1) * HOUR_MS - 1);
+        entry.open = true;
+        entry.last_ms = (key.hour + 1) * HOUR_MS - 1;
     }
     entry.stored_for = tally.stored_for.to_vec();
     (RecordName::new(Collection::Access, key.owner, id), entry)

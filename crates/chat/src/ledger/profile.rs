@@ -42,7 +42,8 @@ fn advance(profile: &mut ReaderProfile, hour: u64, activity: &Activity, is_perso
         if profile.peaks.len() > DAYS {
             profile.peaks.pop_first();
         }
-        (profile.hour, profile.people) = (hour, 0);
+        profile.hour = hour;
+        profile.people = 0;
     }
     profile.people += activity.people;
     let countries = activity

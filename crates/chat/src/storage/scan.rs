@@ -120,7 +120,8 @@ impl<'a> Participations<'a> {
                 .conversations
                 .get_or_insert_with(|| Conversations::of(groups, person));
             let Some((id, row)) = conversations.next().await? else {
-                (self.people, self.conversations) = (others, None);
+                self.people = others;
+                self.conversations = None;
                 continue;
             };
             let (own, visitor) = groups
@@ -210,7 +211,8 @@ pub async fn count(groups: &Groups, id: &ConversationId, filter: Filter<'_>) -> 
     let mut after = Seq(0);
     let mut count = 0;
     while let Some((selected, last)) = select(groups, id, after, filter).await? {
-        (after, count) = (last, count + selected.len() as u64);
+        after = last;
+        count = count + selected.len() as u64;
         tokio::task::yield_now().await;
     }
     Ok(count)
@@ -221,7 +223,8 @@ pub async fn redact(groups: &Groups, tenant: Kid, id: &ConversationId, filter: F
     let mut after = Seq(0);
     let mut count = 0;
     while let Some((selected, last)) = select(groups, id, after, filter).await? {
-        (after, count) = (last, count + selected.len() as u64);
+        after = last;
+        count = count + selected.len() as u64;
         match selected.is_empty() {
             true => tokio::task::yield_now().await,
             false => retry_conflicts(|| redact_batch(groups, tenant, id, &selected)).await?,

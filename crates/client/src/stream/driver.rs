@@ -198,7 +198,8 @@ impl Driver {
             .ok_or_else(|| ClientError::interrupted("a response has no result"))?;
         self.queue.complete_oldest(result)?;
         self.last_activity = Instant::now();
-        (self.attempts, self.avoid) = (None, None);
+        self.attempts = None;
+        self.avoid = None;
         let hinted_key = hint_key.filter(|_| !response.leader.is_empty());
         let leader =
             hinted_key.and_then(|hint_key| self.client.channels().learn_leader(hint_key, &response.leader));

@@ -76,7 +76,8 @@ async fn a_node_is_penalised_only_after_a_full_attempt_timeout() {
     let long = Duration::from_secs(20);
     for (attempt, call, expected_node) in [(long, short, leader), (short, long, other)] {
         let mut context = cluster.context();
-        (context.timeouts.attempt, context.timeouts.call) = (attempt, call);
+        context.timeouts.attempt = attempt;
+        context.timeouts.call = call;
         let client = Client::connect(context).await.unwrap();
         // The response identifies the leader.
         client.append(message("c", "one")).await.unwrap();

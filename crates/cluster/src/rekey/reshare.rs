@@ -54,7 +54,8 @@ impl ReshareState {
             return false;
         }
         if lacking.iter().any(|process| !self.lacking.contains(process)) {
-            (self.lacking, self.root) = (lacking, root);
+            self.lacking = lacking;
+            self.root = root;
             self.backoff = Backoff::default();
         } else if self.root != root {
             self.root = root;

@@ -87,10 +87,8 @@ async fn reads(l: Language, client: &Client, subject: &str) -> Result<Markup, Pr
     for _ in 0..PAGES_MAX {
         let page = ask(client.list_accesses(request.clone())).await?;
         gaps.extend(page.gaps);
-        (count, is_unconfirmed) = (
-            count + page.accesses.len(),
-            is_unconfirmed || !page.unconfirmed_nodes.is_empty(),
-        );
+        count = count + page.accesses.len();
+        is_unconfirmed = is_unconfirmed || !page.unconfirmed_nodes.is_empty();
         page.accesses
             .into_iter()
             .for_each(|access| newest.push_front(access));

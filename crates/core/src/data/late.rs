@@ -33,7 +33,8 @@ pub fn without_erased_ciphertext(view: &dyn StateView, command: &[u8]) -> Result
         if let Some(shard) = own.as_ref().and_then(|own| own.foreign_shard(operation)) {
             let conversation = ConversationId([shard.0; 16]);
             let time = TimeMs(0);
-            (*operation, is_changed) = (Operation::Close { conversation, time }, true);
+            *operation = Operation::Close { conversation, time };
+            is_changed = true;
         }
         is_changed |= empty(&txn, operation)?;
     }

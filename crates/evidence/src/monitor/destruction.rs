@@ -197,7 +197,8 @@ impl DestructionStatus {
         // reduce it.
         let is_same = node.boot == process.boot;
         let known_ms = if is_same { node.lease_ms } else { 0 };
-        (node.boot, node.lease_ms) = (process.boot, known_ms.max(lease_ms));
+        node.boot = process.boot;
+        node.lease_ms = known_ms.max(lease_ms);
         Ok(node.check_eligible(process.node))
     }
 
@@ -245,7 +246,9 @@ impl DestructionStatus {
     /// Records that a node permanently holds no key material.
     pub(super) fn retire(&mut self, node: u64) {
         if let Some(node) = self.nodes.get_mut(&node) {
-            (node.share, node.memory, node.lease_expiry) = (NONE, NONE, NONE);
+            node.share = NONE;
+            node.memory = NONE;
+            node.lease_expiry = NONE;
             node.is_retired = true;
         }
     }

@@ -73,8 +73,10 @@ impl Links {
 
     /// Cuts the links of one node and heals all others.
     fn cut(&self, node: Option<u64>) {
-        self.faults
-            .send_modify(|faults| (faults.cut, faults.uncallable) = (node, None));
+        self.faults.send_modify(|faults| {
+            faults.cut = node;
+            faults.uncallable = None;
+        });
     }
 }
 

@@ -95,7 +95,8 @@ impl Elements {
                 b"[{".contains(&byte) && !self.nesting.in_string && self.response_depth.is_none();
             if opens_list && precedes_list(&bytes, self.nesting.depth - around - 1, byte) {
                 self.is_keyed = byte == b'{';
-                (self.list_depth, self.response_depth) = (Some(self.nesting.depth), Some(around));
+                self.list_depth = Some(self.nesting.depth);
+                self.response_depth = Some(around);
                 self.index = 0;
                 return Ok(None);
             }

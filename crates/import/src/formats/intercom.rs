@@ -180,6 +180,7 @@ fn add_part(
         kind if key == FIRST || PUBLIC_TYPES.contains(&kind) => {}
         kind => texts::keep_private(&mut turn, "part_type", kind, chat),
     }
-    (turn.key, turn.time) = (key, Some(time));
+    turn.key = key;
+    turn.time = Some(time);
     texts.store(turn, chat)
 }

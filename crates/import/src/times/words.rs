@@ -56,7 +56,10 @@ impl Meaning {
                 "t" | "at" => {}
                 word if position(MONTHS, word).or(position(WEEKDAYS, word)).is_some() => {}
                 word if has(FILLERS, word) => self.has_foreign_word = true,
-                _ => (self.has_foreign_word, self.has_unknown_word) = (true, true),
+                _ => {
+                    self.has_foreign_word = true;
+                    self.has_unknown_word = true;
+                }
             }
             rest = later;
         }

@@ -77,7 +77,8 @@ pub(crate) async fn expire_periodically(
     loop {
         if shared.has_genesis() {
             let mut round = Round::start(&shared).await?;
-            (round.context, round.kept) = (context.get().and_then(Weak::upgrade), kept);
+            round.context = context.get().and_then(Weak::upgrade);
+            round.kept = kept;
             round.run(&shared).await?;
             kept = round.kept;
             shared.set_overdue(round.overdue_ms);
@@ -101,7 +102,8 @@ impl Round {
             // Without enough clocks nothing is proposed, and only the overdue time is measured.
             if let Some(majority) = clocks.majority_time() {
                 let now = groups.clock().limit(majority);
-                (round.now, round.clocks) = (now, clocks.for_command(|time| time.min(now)));
+                round.now = now;
+                round.clocks = clocks.for_command(|time| time.min(now));
             }
         }
         Ok(round)

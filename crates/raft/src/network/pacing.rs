@@ -144,11 +144,14 @@ impl Pacer {
         let mut request = self
             .pending
             .take_if(|request| sends_commit || !request.entries.is_empty())?;
-        (self.entries_since, self.uncommitted) = (None, None);
+        self.entries_since = None;
+        self.uncommitted = None;
         self.unapplied_bytes += bytes(&request);
         if sends_commit {
             self.sent_commit = request.leader_commit.min(last(&request));
-            (self.commit_since, self.commit_sent_at, self.unapplied_bytes) = (None, Some(now), 0);
+            self.commit_since = None;
+            self.commit_sent_at = Some(now);
+            self.unapplied_bytes = 0;
         } else if self.commit_since.is_some() {
             self.pending = Some(Request {
                 vote: request.vote,

@@ -112,7 +112,8 @@ impl Unsent {
 
     fn take_frame(&mut self) -> Bytes {
         let parts = Vec::from_iter(self.parts.drain(..self.parts.len().min(PARTS_MAX)));
-        (self.deadline, self.is_complete) = (None, !self.parts.is_empty());
+        self.deadline = None;
+        self.is_complete = !self.parts.is_empty();
         encode_responses(&parts)
     }
 }

@@ -235,7 +235,8 @@ impl Watch {
                 || !changes.heads.is_empty()
                 || !(changes.entries.is_empty() && changes.removed.is_empty() && changes.erased.is_empty());
             if has_news || is_due {
-                (changes.position, self.due) = (self.position.encode(), Instant::now() + HEARTBEAT);
+                changes.position = self.position.encode();
+                self.due = Instant::now() + HEARTBEAT;
                 return Ok(changes);
             }
         }

@@ -66,10 +66,8 @@ impl Position {
         let mut before = None;
         if let Some((time, rest)) = shard.split_first_chunk() {
             let (id, rest) = rest.split_first_chunk()?;
-            (before, shard) = (
-                Some((TimeMs(u64::from_be_bytes(*time)), ConversationId(*id))),
-                rest,
-            );
+            before = Some((TimeMs(u64::from_be_bytes(*time)), ConversationId(*id)));
+            shard = rest;
         }
         let seq = Some(u64::from_be_bytes(*seq)).filter(|seq| *seq < u64::MAX / 2 && shard.len() <= 1)?;
         Some(Self {
@@ -168,7 +166,8 @@ impl RequestService {
                 }
                 scanned.extend(is_whole.then_some(next.id));
             }
-            (scan.at.before, scan.at.within) = (None, None);
+            scan.at.before = None;
+            scan.at.within = None;
         }
         loop {
             let query = ChangesAfter {
@@ -221,7 +220,8 @@ impl RequestService {
             let Some(last) = self.scan_batch(scan.lookup, &id, after, rows, is_first).await? else {
                 return Ok(true);
             };
-            (scan.spent, after) = (scan.spent + last.0.saturating_sub(after.0), last);
+            scan.spent = scan.spent + last.0.saturating_sub(after.0);
+            after = last;
         }
     }
 

@@ -170,7 +170,8 @@ impl RightsService {
         let mut started = Box::pin(self.start_erasure(&order)).await?;
         if matches!(started, Ok((Reply::Rejected(Rejection::RequestIdReused), _))) {
             // Another erasure took the id meanwhile. The commitment to the nonce is bound to that id.
-            (order.request.id, order.request.nonce) = (ErasureId(random_id()?), None);
+            order.request.id = ErasureId(random_id()?);
+            order.request.nonce = None;
             started = Box::pin(self.start_erasure(&order)).await?;
         }
         if let Ok((Reply::Erasure { id, created: true }, _)) = started {

@@ -83,7 +83,8 @@ impl Member {
             }
         } else {
             if !had_ended {
-                (entry.ended_log_size, entry.ended_ms) = (self.log_size, now);
+                entry.ended_log_size = self.log_size;
+                entry.ended_ms = now;
             }
             entry.has_ended = true;
             let key = std::mem::take(&mut entry.key);

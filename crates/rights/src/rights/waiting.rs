@@ -55,7 +55,10 @@ fn add(work: &mut Reinstatement, queued: Queued<'_>) -> ApiResult<Option<Status>
     let mut status = Status::default();
     match queued {
         Queued::Restriction(_) if work.restriction.is_some() => return Ok(None),
-        Queued::Restriction(new) => (work.restriction, status.restriction) = (Some(new), Some(new)),
+        Queued::Restriction(new) => {
+            work.restriction = Some(new);
+            status.restriction = Some(new);
+        }
         Queued::Decision(new) => {
             let is_same = |it: &PurposeDecision| {
                 (&it.purpose, it.state, &it.case_id) == (&new.purpose, new.state, &new.case_id)

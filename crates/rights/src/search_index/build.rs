@@ -47,7 +47,8 @@ pub(crate) fn run(indexer: &Arc<Indexer>) -> impl Future<Output = Result<(), Nod
             };
             let started = Instant::now();
             if started >= due {
-                (due, intervals) = (started + INTERVAL, (intervals + 1) % GROWTH_INTERVALS);
+                due = started + INTERVAL;
+                intervals = (intervals + 1) % GROWTH_INTERVALS;
                 indexer.with_index(|index| {
                     index.count_minute();
                     if intervals == 0 && index.bytes() < indexer.bytes_max / 4 * 3 {

@@ -46,7 +46,8 @@ impl Counters {
             }
         }
         let (_, last, count) = self.counts.entry(event).or_insert((now, now, 0));
-        (*last, *count) = (now, *count + 1);
+        *last = now;
+        *count = *count + 1;
         kinds == 0
     }
 

@@ -223,7 +223,8 @@ pub(crate) fn note_request(encode: impl FnOnce() -> Vec<u8>) -> Option<BoxFuture
     let trail = Arc::clone(&trace.trail);
     let is_urgent = call.is_urgent;
     if let Ok(request) = DynamicMessage::decode(call.method.input(), &encode()[..]) {
-        (found.tenant, found.object) = (message::tenant(&request), message::object(&request));
+        found.tenant = message::tenant(&request);
+        found.object = message::object(&request);
         found.kid = found.tenant.as_ref().and_then(|name| trail.tenant(name));
     }
     if trace.caller.role == Role::Subject {

@@ -266,7 +266,8 @@ fn entry(entry: InboxEntry) -> proto::InboxEntry {
         ..Default::default()
     };
     if let Some(preview) = entry.preview {
-        (converted.preview, converted.preview_private) = (preview.text, preview.is_private);
+        converted.preview = preview.text;
+        converted.preview_private = preview.is_private;
         converted.preview_author = Some(convert::participant(preview.author));
     }
     converted

@@ -172,7 +172,8 @@ impl AttestationCollector<'_> {
         while scanned < EVENTS_MAX {
             let events = control::cluster_events(self.view, from, EVENTS)?;
             let Some(last) = events.last() else { break };
-            (from, scanned) = (last + 1, scanned + events.len());
+            from = last + 1;
+            scanned = scanned + events.len();
             for index in events {
                 if self.visit(index)? {
                     return Ok(self.into_entries());

@@ -144,7 +144,8 @@ impl RecoveredLog {
                 .apply(frame, *location)?;
             self.records += u64::from(frame.kind == Kind::Entry);
         }
-        (self.last, self.end) = (self.end, batch.end);
+        self.last = self.end;
+        self.end = batch.end;
         Ok(())
     }
 

@@ -97,10 +97,13 @@ mod tests {
             clock_text(&clock),
             "clocks SKEWED: time confirmed up to 1970-01-01T00:00:00Z; node 2 is 400 days ahead"
         );
-        (clock.unconfirmed_ms, clock.grace_left_ms) = (offset_ms, Some(86_400_000));
+        clock.unconfirmed_ms = offset_ms;
+        clock.grace_left_ms = Some(86_400_000);
         assert!(clock_text(&clock).contains("`eunoe cluster clock confirm` or wait 24 hours"));
         assert_eq!(clock_json(&clock)["state"], "UNCONFIRMED");
-        (clock.unconfirmed_ms, clock.grace_left_ms, clock.message_time) = (-offset_ms, None, None);
+        clock.unconfirmed_ms = -offset_ms;
+        clock.grace_left_ms = None;
+        clock.message_time = None;
         let text = clock_text(&clock);
         assert!(
             text.contains("clock rewind`)") && text.ends_with("REFUSED"),

@@ -177,7 +177,8 @@ async fn nothing_is_removed_until_the_restore_is_confirmed() {
     cluster.kill_all().await;
 
     let node = restore(&cluster, &data).await;
-    (tenant.endpoint, plain.endpoint) = (Some(node.endpoint()), Some(node.endpoint()));
+    tenant.endpoint = Some(node.endpoint());
+    plain.endpoint = Some(node.endpoint());
     assert!(tenant.lines("hold list").await.is_empty());
     for line in [
         "conversation erase --ref anna",

@@ -88,7 +88,8 @@ fn tail_after_paging_reports_an_erasure_between_the_pages() {
         append_text(&client, &id, "bert", "hello").await.unwrap();
         let read = async |from: u64, erased: Option<&str>| {
             let mut query = MessageQuery::all(input::by_id(&id), PURPOSE);
-            (query.start, query.page_size) = (MessageStart::Seq(from), 5);
+            query.start = MessageStart::Seq(from);
+            query.page_size = 5;
             let mut pages = client.list_messages(query);
             let mut last = pages.next_page().await.unwrap().unwrap();
             if let Some(name) = erased {

@@ -125,7 +125,8 @@ impl Cursor {
             let page = self.watched().conversation().recent_rows().page(shown, &live.row);
             if let Some(page) = page.filter(|_| live.seq.0 == stored.0 + 1) {
                 let stored = live.seq;
-                (self.caught_up, self.has_unsent) = (Some(Newest { stored, shown }), true);
+                self.caught_up = Some(Newest { stored, shown });
+                self.has_unsent = true;
                 return Step::Send(Unsent::Live(page, live));
             }
         }

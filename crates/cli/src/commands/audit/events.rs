@@ -37,7 +37,8 @@ pub(super) async fn print(global: &Global, client: &Client, args: EventsArgs) ->
                 // The bytes are verified, so they are changed only if a node sends control characters.
                 let lines = page.events.iter().map(|event| output::printable(event) + "\n");
                 output::bytes(String::from_iter(lines).as_bytes())?;
-                (request.after, was_available) = (page.cursor, true);
+                request.after = page.cursor;
+                was_available = true;
                 page.has_more
             }
             Err(error)

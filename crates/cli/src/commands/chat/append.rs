@@ -55,7 +55,8 @@ pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Fa
         }
         (None, None, _) => input::text_message(conversation_id, author, purpose, text.unwrap_or_default()),
     };
-    (message.private, message.time) = (arguments.private, arguments.time);
+    message.private = arguments.private;
+    message.time = arguments.time;
     message.request_id = arguments.request_id;
     message.parent_message_id = arguments.parent.unwrap_or_default();
     let ack = client.append(message).await?;
@@ -101,7 +102,8 @@ pub(crate) async fn annotate(global: &Global, arguments: AnnotateArgs) -> Result
     };
     let content = (arguments.name, arguments.value.unwrap_or_default());
     let mut message = input::annotation(conversation_id, author, &global.purpose, parent, content);
-    (message.private, message.request_id) = (arguments.private, arguments.request_id);
+    message.private = arguments.private;
+    message.request_id = arguments.request_id;
     print(global, &client.append(message).await?)
 }
 

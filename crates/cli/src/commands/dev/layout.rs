@@ -291,7 +291,8 @@ impl Cluster {
         if timing == self.erasure && (self.browser || !options.browser) {
             return Ok(());
         }
-        (self.erasure, self.browser) = (timing, self.browser || options.browser);
+        self.erasure = timing;
+        self.browser = self.browser || options.browser;
         self.write(layout)
     }
 

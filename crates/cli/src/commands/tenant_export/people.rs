@@ -90,8 +90,8 @@ impl Inventory {
     pub(super) fn left_out(&self) -> Option<Vec<StoredValues>> {
         let mut values = self.values.clone()?;
         for links in values.iter_mut().filter(|it| it.kind == LINK) {
-            (links.count, links.not_moved) =
-                (links.count.saturating_sub(self.links()), LOST_LINKS.to_owned());
+            links.count = links.count.saturating_sub(self.links());
+            links.not_moved = LOST_LINKS.to_owned();
         }
         values.retain(|it| it.count > 0);
         Some(values)

@@ -153,13 +153,11 @@ pub(crate) fn erasure_in_state(id: &str, state: ErasureState, kind: ErasureKind)
 pub(crate) fn cancelled(erasure: &Erasure) -> Erasure {
     let mut cancelled = erasure.clone();
     cancelled.set_state(ErasureState::Cancelled);
-    (cancelled.keys_left, cancelled.cancel_time) = (
-        0,
-        Some(Timestamp {
-            seconds: 1_010,
-            nanos: 0,
-        }),
-    );
+    cancelled.keys_left = 0;
+    cancelled.cancel_time = Some(Timestamp {
+        seconds: 1_010,
+        nanos: 0,
+    });
     cancelled
 }
 

@@ -42,9 +42,12 @@ pub(super) fn start(
     group
         .deleting
         .extend(dropped.iter().filter(|node| storing.contains(node)));
-    (group.replicas, group.joining, group.leaving) = (kept, NodeSet::new(), NodeSet::new());
+    group.replicas = kept;
+    group.joining = NodeSet::new();
+    group.leaving = NodeSet::new();
     group.leader = source.survivor.unwrap_or(group.leader);
-    (group.version, group.phase) = (version + 1, GroupPhase::Unloaded);
+    group.version = version + 1;
+    group.phase = GroupPhase::Unloaded;
     group.recovery = Recovery { number, source };
 
     txn.put(GenesisRow::key(), genesis.encode());

@@ -155,7 +155,8 @@ impl GroupReplicas {
     pub fn place(&mut self, target: &ReplicaTarget) {
         if self.phase == GroupPhase::Unloaded {
             self.deleting.extend(&self.holders() - &target.nodes);
-            (self.replicas, self.joining) = ([target.leader].into(), NodeSet::new());
+            self.replicas = [target.leader].into();
+            self.joining = NodeSet::new();
         }
         self.joining.extend(&target.nodes - &self.replicas);
         self.leaving = &self.holders() - &target.nodes;

@@ -115,7 +115,8 @@ pub(in crate::data) fn change(
     if let DeskAction::AtVersion(version, inner) = action
         && *version == desk.version
     {
-        (action, desk.version) = (inner, version + 1);
+        action = inner;
+        desk.version = version + 1;
     }
     let done = match action {
         DeskAction::AtVersion(..) => Err(Rejection::RecordConflict),

@@ -95,7 +95,8 @@ fn relist(
         }
     };
     index.changes += 1;
-    (listing.time, listing.change) = (head.activity(), index.changes);
+    listing.time = head.activity();
+    listing.change = index.changes;
     for key in listing.activity_keys(id) {
         txn.put(key, listing.created.0.to_be_bytes().to_vec());
     }

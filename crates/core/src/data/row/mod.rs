@@ -241,7 +241,8 @@ impl UsableKeySets {
     pub(super) fn note(&mut self, number: u32, day: Day) {
         if day > self.newest {
             self.from = self.newest_from;
-            (self.newest, self.newest_from) = (day, number);
+            self.newest = day;
+            self.newest_from = number;
         }
     }
 

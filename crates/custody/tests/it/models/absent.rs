@@ -256,7 +256,8 @@ impl History {
         match entry {
             Entry::Start(present) => {
                 after.roots.push(self.deal(present));
-                (view.last_attempt, view.is_pending) = (self.roots.len(), true);
+                view.last_attempt = self.roots.len();
+                view.is_pending = true;
             }
             Entry::Abort => view.is_pending = false,
             Entry::Switch(stored) => {
@@ -265,7 +266,9 @@ impl History {
                 {
                     after.roots[view.last_attempt].key_slots[node] = self.roots[view.current].key_slots[node];
                 }
-                (view.current, view.is_pending, acked) = (view.last_attempt, false, stored);
+                view.current = view.last_attempt;
+                view.is_pending = false;
+                acked = stored;
                 view.switched |= 1 << view.current;
             }
             Entry::Export => view.exported = Some(view.current),

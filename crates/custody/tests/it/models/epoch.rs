@@ -308,7 +308,10 @@ impl State {
             next.push(("crash", self.with_node(index, |node| node.has_old_root = false)));
         }
         if node.leased {
-            let expired = self.with_node(index, |node| (node.leased, node.has_old_root) = (false, false));
+            let expired = self.with_node(index, |node| {
+                node.leased = false;
+                node.has_old_root = false;
+            });
             next.push(("lapse", expired));
         } else {
             let follows = known.switched == self.epoch().switched;

@@ -138,7 +138,8 @@ fn read_file(
     }
     let (first_message, origin) = transcript.identity(&form);
     let mut chat = Chat::new(place(1), roles::reference("whatsapp", &first_message, settings));
-    (chat.origin, chat.has_derived_ref) = (origin, settings.options.external_ref.is_none());
+    chat.origin = origin;
+    chat.has_derived_ref = settings.options.external_ref.is_none();
     let inner_lines = entries.inner_lines.iter();
     chat.warnings
         .extend(inner_lines.map(|line| (place(*line), "line", INNER_LINE.into())));

@@ -29,7 +29,8 @@ fn edit(mut nodes: Candidates, id: u64, change: impl FnOnce(&mut Candidate)) -> 
 }
 
 fn dead(node: &mut Candidate) {
-    (node.responds, node.status) = (false, Status::Replaced);
+    node.responds = false;
+    node.status = Status::Replaced;
 }
 
 /// Returns a table that started on the first three nodes and has settled.
@@ -374,9 +375,15 @@ fn swap(nodes: &Candidates, may_spread: bool) -> Option<(u64, u64)> {
 
 #[test]
 fn an_eligible_spare_in_the_least_used_domain_gets_the_vote_of_a_node_that_is_gone() {
-    let away = edit(nodes("abcacd"), 3, |it| (it.responds, it.vault) = (false, None));
+    let away = edit(nodes("abcacd"), 3, |it| {
+        it.responds = false;
+        it.vault = None;
+    });
     assert_eq!(swap(&away, false), None);
-    let gone = edit(away, 3, |it| (it.is_gone, it.status) = (true, Status::Replaced));
+    let gone = edit(away, 3, |it| {
+        it.is_gone = true;
+        it.status = Status::Replaced;
+    });
     assert_eq!(swap(&gone, false), Some((3, 5)));
     let obstacles: [fn(&mut Candidate); 5] = [
         |it| it.vault = None,

@@ -193,7 +193,8 @@ impl<'a> Sender<'a> {
         {
             served += 1;
             if let Some((body, with_entries)) = substream.take(now) {
-                (bytes, has_entries) = (bytes + body.len(), has_entries || with_entries);
+                bytes = bytes + body.len();
+                has_entries = has_entries || with_entries;
                 parts.push(RequestPart {
                     id: *id,
                     group: substream.group,

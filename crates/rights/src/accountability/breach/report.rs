@@ -148,7 +148,8 @@ impl AccountabilityService {
                 .unwrap_or_default(),
         );
         report.limitations.extend(limitations);
-        (report.gaps, report.time) = (gaps, self.context.now());
+        report.gaps = gaps;
+        report.time = self.context.now();
         if let Some(changes) = &mut report.changes {
             changes.covers_period &= report.gaps.is_empty();
         }

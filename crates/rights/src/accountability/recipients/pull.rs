@@ -220,7 +220,8 @@ impl Pull<'_> {
             if self.page.len() == self.size || self.bytes >= PAGE_BYTES || self.scanned == SCAN_MAX {
                 return Ok(false);
             }
-            (*after, self.scanned) = (name.clone(), self.scanned + 1);
+            *after = name.clone();
+            self.scanned = self.scanned + 1;
             if let Some(item) = self
                 .accountability
                 .context
@@ -305,7 +306,8 @@ impl Pull<'_> {
                             .extend(item.purposes.iter().map(|name| (kid, name.clone())));
                     }
                 }
-                (ends.has_more, after) = (last.is_some(), last);
+                ends.has_more = last.is_some();
+                after = last;
                 if !ends.has_more {
                     break;
                 }

@@ -274,7 +274,8 @@ impl RightsService {
             let is_retry = case.extension_reason == request.reason.trim();
             return is_retry.then_some(stored.case).ok_or_else(refusal);
         }
-        (case.extend_time, case.extension_reason) = (self.context.now(), request.reason.trim().to_owned());
+        case.extend_time = self.context.now();
+        case.extension_reason = request.reason.trim().to_owned();
         case.due_time = end_of_months(stored_time(case.receive_time), 3, &case.time_zone).map(timestamp);
         *case = self.with_overdue(std::mem::take(case));
         self.context
@@ -344,7 +345,8 @@ impl RightsService {
         if is_binding && request.outcome() == CaseOutcome::Refused {
             return Err(objection_binding());
         }
-        (case.close_time, case.outcome) = (self.context.now(), request.outcome);
+        case.close_time = self.context.now();
+        case.outcome = request.outcome;
         request.ground.trim().clone_into(&mut case.ground);
         if case.subject.is_empty() {
             // Texts were erased with the person, and new ones are not stored.

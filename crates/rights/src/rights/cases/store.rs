@@ -212,7 +212,8 @@ impl RightsService {
         mut case: Case,
         writes: &mut Vec<RecordWrite>,
     ) -> ApiResult<Case> {
-        (case.id, case.subject) = (CaseId(id).to_string(), subject.reference.clone());
+        case.id = CaseId(id).to_string();
+        case.subject = subject.reference.clone();
         case.receive_time = case.receive_time.or(self.context.now());
         case.due_time = end_of_months(stored_time(case.receive_time), 1, &case.time_zone).map(timestamp);
         let stored = StoredCase {

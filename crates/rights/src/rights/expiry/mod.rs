@@ -116,11 +116,9 @@ impl RightsService {
                 return Ok(Expiry::default());
             }
             let earlier = self.policy_version(tenant, version - 1)?;
-            (expiry, version, since) = (
-                longest(expiry, earlier.expiry.unwrap_or_default()),
-                earlier.version,
-                earlier.put_time,
-            );
+            expiry = longest(expiry, earlier.expiry.unwrap_or_default());
+            version = earlier.version;
+            since = earlier.put_time;
         }
         Ok(expiry)
     }

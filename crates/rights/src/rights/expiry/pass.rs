@@ -55,7 +55,8 @@ impl Pass<'_> {
                 rows: PAGE,
             };
             let (page, next) = self.rights.context.groups.ask_from(from, query).await?;
-            (shard, after) = (next, page.last().map(|(name, _)| name.clone()));
+            shard = next;
+            after = page.last().map(|(name, _)| name.clone());
             self.examine(&Vec::from_iter(page.iter().map(|(name, _)| name.owner)))
                 .await?;
         }

@@ -291,7 +291,8 @@ impl Export {
             is_exported |= share != Share::Unrelated;
             if share != Share::Content && matches!(part.content, MaybeErased::Ok(_)) {
                 self.summary.omitted_parts += u64::from(share == Share::Omitted);
-                (*part, message.withheld) = (PartView::missing(true), true);
+                *part = PartView::missing(true);
+                message.withheld = true;
             }
         }
         Ok(is_exported)

@@ -105,7 +105,8 @@ pub(super) fn undo(settings: &mut Settings) {
         .iter_mut()
         .filter(|it| Some(it.policy_version) == version)
     {
-        (floor.notices, floor.policy_version) = (std::mem::take(&mut floor.former), 0);
+        floor.notices = std::mem::take(&mut floor.former);
+        floor.policy_version = 0;
     }
 }
 

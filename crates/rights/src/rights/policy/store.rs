@@ -92,8 +92,9 @@ fn replace(settings: &mut Settings, mut new: ProcessingPolicy) -> ApiResult<()> 
     settings
         .removed_notices
         .retain(|it| new.notices.iter().all(|kept| kept.name != it.name));
-    (new.version, new.put_time, new.keep_consents_reason) =
-        (old.version, old.put_time, old.keep_consents_reason);
+    new.version = old.version;
+    new.put_time = old.put_time;
+    new.keep_consents_reason = old.keep_consents_reason;
     settings.policy = Some(new);
     Ok(())
 }
@@ -187,7 +188,8 @@ impl RightsService {
                     message,
                 ));
             }
-            (policy.version, policy.put_time) = (policy.version + 1, self.context.now());
+            policy.version = policy.version + 1;
+            policy.put_time = self.context.now();
             policy.keep_consents_reason.clone_from(&new.keep_consents_reason);
             let name = version_name(tenant, policy.version);
             writes.push(

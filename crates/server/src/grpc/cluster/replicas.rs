@@ -267,7 +267,9 @@ mod tests {
         );
         let half_copied = |status: &mut GetStatusResponse| {
             let group = &mut status.groups[0];
-            (group.replicas, group.joining, group.voters) = (vec![1], vec![2, 3], vec![1, 2]);
+            group.replicas = vec![1];
+            group.joining = vec![2, 3];
+            group.voters = vec![1, 2];
         };
         assert_eq!(
             messages("abca", half_copied),

@@ -124,7 +124,8 @@ impl Model {
             self.hasten_parts(at);
             return Ok(());
         }
-        (erasure.stage, erasure.messages) = (Stage::Deferred, messages);
+        erasure.stage = Stage::Deferred;
+        erasure.messages = messages;
         if by == By::Person {
             erasure.requester = Some(by);
         }

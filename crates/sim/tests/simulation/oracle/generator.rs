@@ -169,7 +169,8 @@ impl SingleCopy {
                     return Outcome::Refused(Refusal::NotFound);
                 };
                 if number == self.fences {
-                    (self.fenced, self.reported) = (false, None);
+                    self.fenced = false;
+                    self.reported = None;
                 }
                 Outcome::Ok(Reply::Erasure(erasure(number, Step::Cancelled)))
             }

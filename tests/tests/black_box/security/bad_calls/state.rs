@@ -185,9 +185,13 @@ impl View<'_> {
 /// Reduces a status to the membership, the epoch and the version.
 fn members(mut status: GetStatusResponse) -> Vec<u8> {
     for group in &mut status.groups {
-        (group.term, group.last_log, group.applied) = (0, 0, 0);
-        (group.snapshot, group.purged) = (0, 0);
-        (group.log_bytes, group.state_bytes) = (0, 0);
+        group.term = 0;
+        group.last_log = 0;
+        group.applied = 0;
+        group.snapshot = 0;
+        group.purged = 0;
+        group.log_bytes = 0;
+        group.state_bytes = 0;
         group.leader = None;
     }
     for node in &mut status.nodes {
@@ -198,7 +202,9 @@ fn members(mut status: GetStatusResponse) -> Vec<u8> {
         node.disk_headroom_bytes = None;
         node.issuer_left_seconds = None;
     }
-    (status.log_disk_bytes, status.log_syncs, status.log_records) = (0, 0, 0);
+    status.log_disk_bytes = 0;
+    status.log_syncs = 0;
+    status.log_records = 0;
     status.clock = None;
     status.encode_to_vec()
 }

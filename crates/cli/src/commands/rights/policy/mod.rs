@@ -242,13 +242,11 @@ mod tests {
         let mut policy = ProcessingPolicy::default();
         assert!(consequences(&policy, 0).is_empty());
         assert!(consequences(&policy, 2)[0].ends_with("given again: 2"));
-        (policy.keep_consents_reason, policy.expiry) = (
-            "spelling".into(),
-            Some(Expiry {
-                visitor_days: 1,
-                ..Expiry::default()
-            }),
-        );
+        policy.keep_consents_reason = "spelling".into();
+        policy.expiry = Some(Expiry {
+            visitor_days: 1,
+            ..Expiry::default()
+        });
         let lines = consequences(&policy, 0);
         assert!(
             lines[0].ends_with("stay paused.") && lines[2].contains("takes effect"),

@@ -25,7 +25,8 @@ pub(super) async fn run(global: &Global, query: String, in_messages: bool) -> Re
         if page.next_page_token.is_empty() {
             break page.waiting_erasures;
         }
-        (request.page_token, compared) = (page.next_page_token, compared + page.compared);
+        request.page_token = page.next_page_token;
+        compared = compared + page.compared;
         let noun = if in_messages { "message" } else { "attribute" };
         spinner.set_message(format!("{} compared", output::counted(compared, noun)));
     };

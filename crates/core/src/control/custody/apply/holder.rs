@@ -273,7 +273,8 @@ fn advance_erasures(txn: &mut Txn<'_>, time: TimeMs) -> Result<(), Fault> {
         let mut row = named_erasure(txn, &id)?;
         let by_all = grade_of(txn, &row, true, unattested, on_evidence)?;
         if let ErasureState::Destroyed { full, grade, .. } = &mut row.state {
-            (*full, *grade) = (Some(time), by_all);
+            *full = Some(time);
+            *grade = by_all;
             txn.put(ErasureRow::key(&id), row.encode());
         }
         txn.delete(key);

@@ -99,7 +99,8 @@ impl Client {
     /// Handles one conversation, and more while faults are injected.
     pub(super) async fn run(mut self, client: u32) {
         for round in 0..ROUNDS_MAX {
-            (self.ticket.number, self.calls) = (client * ROUNDS_MAX + round, Calls::default());
+            self.ticket.number = client * ROUNDS_MAX + round;
+            self.calls = Calls::default();
             if self.attempt(Change::Create, ATTEMPTS_MAX).await
                 && let Some(text) = self.write(Who::Visitor).await
             {
