@@ -15,8 +15,8 @@ capabilities_of() {
         */desk* | */inbox* | */search*) echo desk ;;
         */accountability* | */notifier/* | */ledger*) echo accountability ;;
         */erasure* | */cascade/* | */clearance/*) printf '%s\n' erasure rights ;;
-        */rights* | */dsar/* | */policy*) echo rights ;;
-        */chat/*) printf '%s\n' chat desk ;;
+        */rights* | */subjects/* | */requests/* | */cases/* | */policy*) echo rights ;;
+        */chat/* | */messaging/*) printf '%s\n' chat desk ;;
         # Code of no single capability, such as the policy gate or Raft, can break any of them.
         *) all ;;
     esac

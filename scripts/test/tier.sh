@@ -7,7 +7,7 @@ cd "$(dirname "$0")/../.."
 promises="$(sed -n '/^| Promise |/,/^$/p' docs/contributing/testing.md | grep -oE '\w+(::\w+)+' | paste -sd '|')"
 e2e="binary(black_box) & not test(/^($promises)$/)"
 sweeps='binary(simulation) & test(/^seeds::|^model::the_nodes_agree/) & not test(=seeds::a_few_seeds_pass)'
-sim="($sweeps) | (package(eunoe-custody) & test(/^models::/))"
+sim="($sweeps) | (package(eunoe-keyring) & test(/^models::/))"
 
 case "${1:-}" in
     fast) echo "not (($e2e) | $sim)" ;;

@@ -16,7 +16,7 @@ const CLOCKLESS: &[&str] = &[
     "crates/core",
     "crates/crypto",
     "crates/search",
-    "crates/custody",
+    "crates/keyring",
 ];
 
 /// A source file: its path and its text.

@@ -6,7 +6,7 @@ use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::clock::readings::Clocks;
 use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, PutRetention, Rejection, Reply, RetentionRow};
-use eunoe_custody::Tenant;
+use eunoe_keyring::Tenant;
 use eunoe_proto::policy::Retention;
 use eunoe_types::{ErrorCode, Fault, Kid, RetentionClass, RetentionPeriods, TenantId};
 

@@ -132,7 +132,7 @@ impl Client {
         // Origins and private notes need the same cluster version, so an import needs no further check.
         if reply.origin_stored {
             self.known_version()
-                .fetch_max(crate::desk::versions::NOTES_VERSION, Ordering::Relaxed);
+                .fetch_max(crate::versions::NOTES_VERSION, Ordering::Relaxed);
         }
         let created = Created {
             conversation: present(reply.conversation)?,

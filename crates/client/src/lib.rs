@@ -56,6 +56,7 @@ mod stream;
 mod tail;
 mod tls;
 mod verdict;
+mod versions;
 
 pub use attachments::Download;
 pub use audit::Audit;

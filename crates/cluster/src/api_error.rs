@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use eunoe_custody::KeyringError;
+use eunoe_keyring::KeyringError;
 use eunoe_raft::ReadError;
 use eunoe_types::{ErrorCode, Fault, Outcome, Retry};
 

@@ -78,7 +78,7 @@ pub fn now() -> TimeMs {
 /// The monotonic clock that confirms the passing of time, in milliseconds. It is the lease clock, plus the
 /// days that a test lets pass.
 pub(crate) fn monotonic_ms() -> u64 {
-    let boot_ms = eunoe_custody::LeaseClock::now_ms(&BootClock);
+    let boot_ms = eunoe_keyring::LeaseClock::now_ms(&BootClock);
     TimeMs(boot_ms).after_days(failpoint::days_ahead()).0
 }
 
@@ -86,7 +86,7 @@ pub(crate) fn monotonic_ms() -> u64 {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct BootClock;
 
-impl eunoe_custody::LeaseClock for BootClock {
+impl eunoe_keyring::LeaseClock for BootClock {
     fn now_ms(&self) -> u64 {
         if let Some(environment) = simulated() {
             return environment.boot_ms();
@@ -117,7 +117,7 @@ impl Entropy for SystemEntropy {
 
 #[cfg(test)]
 mod tests {
-    use eunoe_custody::LeaseClock as _;
+    use eunoe_keyring::LeaseClock as _;
 
     use super::*;
 

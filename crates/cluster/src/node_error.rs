@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use eunoe_custody::KeyringError;
+use eunoe_keyring::KeyringError;
 use eunoe_raft::{MembershipError, StartError};
 use eunoe_types::{Fault, NodeId};
 use eunoe_vault::VaultError;

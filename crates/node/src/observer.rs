@@ -3,11 +3,11 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Weak};
 
-use eunoe_chat::chat::Hub;
 use eunoe_chat::gate::rule_cache::RuleCache;
+use eunoe_chat::messaging::Hub;
 use eunoe_cluster::context::NodeContext;
 use eunoe_core::{Effect, control};
-use eunoe_custody::Reconciled;
+use eunoe_keyring::Reconciled;
 use eunoe_raft::StateObserver;
 use eunoe_types::{Fault, GroupId, NodeId};
 

@@ -4,8 +4,8 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use eunoe_chat::chat::{Hub, TypingNotice};
 use eunoe_chat::ledger::buffer::Ledger;
+use eunoe_chat::messaging::{Hub, TypingNotice};
 use eunoe_cluster::api_error::ApiError;
 use eunoe_cluster::backup::parts;
 use eunoe_cluster::backup::setup::BackupHandle;

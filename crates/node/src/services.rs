@@ -6,20 +6,20 @@
 use std::sync::Arc;
 
 use eunoe_chat::call::CallContext;
-use eunoe_chat::chat::ChatService;
 use eunoe_chat::gate::PolicyGate;
 use eunoe_chat::ledger::AccessLedger;
+use eunoe_chat::messaging::ChatService;
 use eunoe_chat::retention_rules::RetentionService;
 use eunoe_chat::services::{ChatServices, ServiceState};
 use eunoe_chat::usage::UsageService;
 use eunoe_cluster::context::NodeContext;
 use eunoe_rights::accountability::AccountabilityService;
 use eunoe_rights::desk::DeskService;
-use eunoe_rights::dsar::RequestService;
 use eunoe_rights::erasure::ErasureService;
-use eunoe_rights::rights::RightsService;
+use eunoe_rights::requests::RequestService;
 use eunoe_rights::search_index::Indexer;
 use eunoe_rights::services::RightsServices;
+use eunoe_rights::subjects::RightsService;
 
 /// The services of one node. Clones share them.
 #[derive(Clone)]

@@ -1,4 +1,4 @@
-//! The [`rights`] of data subjects, [`erasure`] requests, and the controller's [`accountability`].
+//! The rights of data [`subjects`], [`erasure`] requests, and the controller's [`accountability`].
 //!
 //! The support [`desk`] is here too, because its search follows the links between a person and their visitors.
 
@@ -6,9 +6,9 @@ pub mod accountability;
 pub mod cascade;
 pub mod clearance;
 pub mod desk;
-pub mod dsar;
 pub mod erasure;
 mod notifier;
-pub mod rights;
+pub mod requests;
 pub mod search_index;
 pub mod services;
+pub mod subjects;

@@ -10,11 +10,11 @@ use eunoe_cluster::context::NodeContext;
 use crate::accountability::AccountabilityService;
 use crate::cascade::ErasureCascade;
 use crate::desk::{DeskService, index};
-use crate::dsar::RequestService;
 use crate::erasure::ErasureService;
 use crate::notifier::Notifier;
-use crate::rights::{RightsService, jobs};
+use crate::requests::RequestService;
 use crate::search_index::{Indexer, build};
+use crate::subjects::{RightsService, jobs};
 
 /// The services that depend on the rights of data subjects.
 pub struct RightsServices {

@@ -4,10 +4,10 @@ use eunoe_cluster::config::Config;
 use eunoe_types::fuzzing::{Form, Reader, text};
 
 /// Tokens that callers hold.
-pub const TOKENS: &[Form] = eunoe_chat::chat::fuzzing::TOKENS;
+pub const TOKENS: &[Form] = eunoe_chat::messaging::fuzzing::TOKENS;
 
 /// Plaintext encodings inside envelopes.
-pub const CONTENTS: &[Form] = eunoe_chat::chat::fuzzing::CONTENTS;
+pub const CONTENTS: &[Form] = eunoe_chat::messaging::fuzzing::CONTENTS;
 
 /// Client requests, from raw bytes to the node's input.
 pub const REQUESTS: &[Reader] = crate::grpc::fuzzing::REQUESTS;

@@ -114,7 +114,7 @@ fn forbidden_dependencies_are_detected() {
         ("eunoe-types", "eunoe-core", None),
         ("eunoe-core", "eunoe-crypto", None),
         ("eunoe-evidence", "eunoe-core", None),
-        ("eunoe-custody", "eunoe-store", None),
+        ("eunoe-keyring", "eunoe-store", None),
         ("eunoe-witness", "eunoe-server", None),
         ("eunoe-client", "eunoe-server", None),
         ("eunoe-cli", "eunoe-raft", None),
@@ -129,7 +129,7 @@ fn forbidden_dependencies_are_detected() {
         ("eunoe-server", "ed25519-dalek", None),
         // Libraries that a pure crate must not use.
         ("eunoe-core", "tokio", None),
-        ("eunoe-custody", "getrandom", None),
+        ("eunoe-keyring", "getrandom", None),
         ("eunoe-types", "tracing", None),
         // A package that the rules do not list.
         ("eunoe-extra", "thiserror", None),
@@ -150,7 +150,7 @@ fn allowed_dependencies_are_accepted() {
         ("eunoe-evidence", "signed_note", Some("dev")),
         ("eunoe-raft", "openraft", None),
         ("eunoe-store", "rocksdb", None),
-        ("eunoe-custody", "eunoe-store", Some("dev")),
+        ("eunoe-keyring", "eunoe-store", Some("dev")),
         ("eunoe-core", "proptest", Some("dev")),
         ("eunoe-benches", "chacha20poly1305", None),
         ("eunoe-server", "tokio", None),

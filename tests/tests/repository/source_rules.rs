@@ -38,7 +38,7 @@ fn no_service_uses_a_replica_of_a_data_group() {
     assert_eq!(
         Vec::from_iter(found.map(|source| source.path)),
         [
-            "crates/chat/src/chat/tail/presence.rs",
+            "crates/chat/src/messaging/tail/presence.rs",
             "crates/rights/src/search_index/mod.rs"
         ]
     );

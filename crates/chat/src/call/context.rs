@@ -13,7 +13,7 @@ use eunoe_cluster::peer::calls::Peers;
 use eunoe_cluster::telemetry::metrics;
 use eunoe_cluster::telemetry::trace::{self, Stage};
 use eunoe_core::control::{self, ErasureRow};
-use eunoe_custody::Tenant;
+use eunoe_keyring::Tenant;
 use eunoe_types::{ConversationId, ErasureId, Fault, Incarnation, Kid, LogPosition, TenantId};
 use futures::future::{join_all, try_join_all};
 use prost_types::Timestamp;

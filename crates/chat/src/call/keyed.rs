@@ -1,6 +1,6 @@
 //! Identifiers that only the holder of a tenant's key can compute.
 
-use eunoe_custody::Tenant;
+use eunoe_keyring::Tenant;
 
 /// Returns a keyed hash of a label and a list of values.
 pub fn keyed(tenant: &Tenant, label: &str, values: &[&[u8]]) -> [u8; 16] {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::Capability;
 use eunoe_core::record::{self, Collection, Expected, RecordName};
-use eunoe_custody::Tenant;
+use eunoe_keyring::Tenant;
 use eunoe_proto::policy::ListTenantsResponse;
 use eunoe_proto::record::TenantName;
 use eunoe_types::{Kid, TenantId, limits};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{KeySetRef, Section};
 use eunoe_crypto::{Context, ConversationRowAad, KeyRef, KeyRefs, seal};
-use eunoe_custody::{Conversation, Tenant};
+use eunoe_keyring::{Conversation, Tenant};
 use eunoe_types::{ConversationId, Day, Fault, Kid};
 
 use super::decrypt::MaybeErased;

@@ -8,7 +8,7 @@ use eunoe_core::data::{
     self, AppendOptions, ConversationState, HeadOf, MessageSeq, Parent, ParentRefusal, ParticipantKind,
     Profile,
 };
-use eunoe_custody::Tenant;
+use eunoe_keyring::Tenant;
 use eunoe_types::{KeyRefs, Kid, MessageId, limits};
 
 use super::PolicyGate;

@@ -3,7 +3,7 @@
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::groups::DataGroup;
 use eunoe_core::data::{DeskOf, DeskRow, ParticipantByKey, ParticipantKind, ParticipantRow, Viewer};
-use eunoe_custody::Tenant;
+use eunoe_keyring::Tenant;
 use eunoe_types::{ConversationId, Kid};
 
 use super::PolicyGate;

@@ -6,7 +6,7 @@ use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control;
 use eunoe_core::data::Viewer;
 use eunoe_core::record::{RecordName, Written};
-use eunoe_custody::Tenant;
+use eunoe_keyring::Tenant;
 use eunoe_types::Kid;
 
 use super::PolicyGate;

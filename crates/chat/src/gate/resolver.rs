@@ -4,7 +4,7 @@
 #![expect(clippy::disallowed_methods, reason = "no other module may look up a name")]
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_custody::Tenant;
+use eunoe_keyring::Tenant;
 use eunoe_proto::policy::ReferenceRule;
 use eunoe_types::{Kid, limits, reference};
 

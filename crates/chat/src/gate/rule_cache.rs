@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::record::{self, Collection, RecordName, Written};
 use eunoe_core::{StateView, control};
-use eunoe_custody::ScanCache;
+use eunoe_keyring::ScanCache;
 use eunoe_proto::record::{Settings, Status};
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{Fault, Kid};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::Capability;
 use eunoe_core::data::{self, ParticipantKind, Profile};
-use eunoe_custody::Tenant;
+use eunoe_keyring::Tenant;
 use eunoe_proto::record::ChangeKind;
 use eunoe_types::{ConversationId, Kid, Role, TenantId};
 

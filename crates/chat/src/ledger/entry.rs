@@ -2,7 +2,7 @@
 //! of one access, which nodes write independently, are therefore adjacent.
 
 use eunoe_core::record::{Collection, RecordName};
-use eunoe_custody::Tenant;
+use eunoe_keyring::Tenant;
 use eunoe_proto::accountability::AccessKind;
 use eunoe_proto::record::LedgerEntry;
 use prost::Message as _;

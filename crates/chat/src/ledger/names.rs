@@ -3,7 +3,7 @@
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
-use eunoe_custody::Tenant;
+use eunoe_keyring::Tenant;
 use eunoe_proto::accountability::Accessor;
 use eunoe_proto::record::Reference;
 use eunoe_types::{Kid, Role, limits};

@@ -12,7 +12,7 @@ use eunoe_core::data::{
     RecentKeySets,
 };
 use eunoe_crypto::KeyRefs;
-use eunoe_custody::{ScanCache, Tenant};
+use eunoe_keyring::{ScanCache, Tenant};
 use eunoe_types::{ConversationId, Kid, RetentionClass, TimeMs};
 
 use super::naming::ConversationName;

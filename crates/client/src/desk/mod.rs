@@ -4,7 +4,6 @@
 //! method sets the request's tenant.
 
 pub(crate) mod inbox_watch;
-pub(crate) mod versions;
 
 use eunoe_proto::desk as proto;
 use eunoe_proto::desk::desk_service_client::DeskServiceClient;

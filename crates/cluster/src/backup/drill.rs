@@ -12,7 +12,7 @@ use eunoe_backup::{Part, SetManifest, newest_if_damaged};
 use eunoe_core::control::{self, BackupSetKind};
 use eunoe_core::invariant::Pass;
 use eunoe_core::{StateView, data};
-use eunoe_custody::{Keyring, KeyringError};
+use eunoe_keyring::{Keyring, KeyringError};
 use eunoe_store::{RocksOptions, RocksState, RocksStates, Snapshot, StateEngine as _, StateFactory as _};
 use eunoe_types::{ConversationId, ErrorCode, Fault, GroupId, Retry};
 use tokio::sync::OwnedMutexGuard;

@@ -32,7 +32,7 @@ use eunoe_backup::{
 };
 use eunoe_core::control::{self, BackupSetKind, Command, RecordBackup, Rejection, Reply};
 use eunoe_core::placement::Site;
-use eunoe_custody::Keyring;
+use eunoe_keyring::Keyring;
 use eunoe_raft::{GroupHandle, PinnedSnapshot, RaftNode, ReadError};
 use eunoe_types::{ErrorCode, Fault, GroupId, NodeId, Realm, Retry, TimeMs};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};

@@ -13,7 +13,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use eunoe_core::control::{self, Process};
 use eunoe_crypto::{Entropy, KeyArena, Locking};
-use eunoe_custody::{Keyring, KeyringLimits};
+use eunoe_keyring::{Keyring, KeyringLimits};
 use eunoe_raft::{Blocking, GroupHandle, read_rows};
 use eunoe_types::{BootId, GroupId, NodeId};
 use eunoe_vault::ErasableVault;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use eunoe_core::control::{self};
 use eunoe_crypto::{RootKey, SecretBytes};
-use eunoe_custody::RootInFlight;
+use eunoe_keyring::RootInFlight;
 use eunoe_types::NodeId;
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_vault::Slot;

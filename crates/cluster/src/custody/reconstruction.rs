@@ -6,7 +6,7 @@ use std::time::Duration;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, RootRow, ShareKeys};
 use eunoe_crypto::{DeferredShare, RootKey, SecretBytes};
-use eunoe_custody::{ShareCombiner, open_deferred};
+use eunoe_keyring::{ShareCombiner, open_deferred};
 use eunoe_types::NodeId;
 use eunoe_vault::{Slot, VaultError};
 use futures::stream::{FuturesUnordered, StreamExt as _};

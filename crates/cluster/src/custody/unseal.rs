@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use eunoe_core::control::{self, Command, EpochRow, Rejection, Reply, RootRow};
 use eunoe_crypto::RootKey;
-use eunoe_custody::KeyringError;
+use eunoe_keyring::KeyringError;
 use eunoe_types::Fault;
 use eunoe_vault::Slot;
 

@@ -3,7 +3,7 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use eunoe_custody::{Keyring, KeyringError};
+use eunoe_keyring::{Keyring, KeyringError};
 
 /// How often a waiting call checks that the node still holds keys.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);

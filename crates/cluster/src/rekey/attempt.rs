@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_core::control::{self, Command, EpochRow, ShareEpoch, StartEpoch, SwitchEpoch};
-use eunoe_custody::{EpochPlan, PreparedEpoch, sharing_params};
+use eunoe_keyring::{EpochPlan, PreparedEpoch, sharing_params};
 use eunoe_types::{Fault, Kid, NodeId};
 use eunoe_vault::Slot;
 use futures::future::join;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use eunoe_core::control::{self, NodeState, Process, ShareKey};
 use eunoe_core::{Capability, StateView};
-use eunoe_custody::share_with_absent;
+use eunoe_keyring::share_with_absent;
 use eunoe_raft::Members;
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{Fault, NodeId, limits};

@@ -1,7 +1,7 @@
 //! The failures of a re-key attempt.
 
 use eunoe_core::control::Rejection;
-use eunoe_custody::KeyringError;
+use eunoe_keyring::KeyringError;
 use eunoe_types::{Fault, NodeId};
 
 use crate::node_error::NodeError;

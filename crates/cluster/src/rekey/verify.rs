@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use eunoe_core::control::{self, Command, EpochRow, RootRow, VerifyEpoch};
 use eunoe_crypto::RootKey;
-use eunoe_custody::{KeyringError, VerifyError};
+use eunoe_keyring::{KeyringError, VerifyError};
 use eunoe_types::{Fault, NodeId};
 use eunoe_vault::Slot;
 use tokio::time::Instant;

@@ -5,8 +5,8 @@
 use eunoe_core::StateView;
 use eunoe_core::control::{self, GenesisRow, NextLogKey};
 use eunoe_crypto::SecretKey;
-use eunoe_custody::VerifyError;
 use eunoe_evidence::{Attester, LogKey, Statement};
+use eunoe_keyring::VerifyError;
 use eunoe_types::{Fault, Realm};
 
 use crate::signing::attester::origin;

@@ -2,10 +2,10 @@
 
 use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Fault, Seq, limits};
 
+use super::append_options::AppendOptions;
 use super::apply::Answer;
 use super::command::Append;
 use super::desk::apply::append_with;
-use super::desk::command::AppendOptions;
 use super::query::{head, message_seq};
 use super::reply::{Rejection, Reply};
 use crate::Txn;

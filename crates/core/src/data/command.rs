@@ -5,9 +5,10 @@ use eunoe_types::{
     limits,
 };
 
+use super::append_options::AppendOptions;
 use super::attach::{AttachmentLink, DropUpload, StoreChunk};
 use super::batch::Batch;
-use super::desk::command::{AppendOptions, DeskAction};
+use super::desk::command::DeskAction;
 use super::revise::{Edit, Redact};
 use super::row::{HeadRow, ParticipantKind, Profile};
 use super::split::row::SplitStep;

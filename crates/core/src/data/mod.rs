@@ -5,6 +5,7 @@
 //! own reply and is independent of the others, except that an append may name a required predecessor.
 
 mod append;
+mod append_options;
 mod apply;
 mod attach;
 mod attachment;
@@ -35,6 +36,7 @@ mod row;
 mod split;
 mod version;
 
+pub use append_options::AppendOptions;
 pub use apply::DataMachine;
 pub use attach::{AttachmentLink, DropUpload, StoreChunk};
 pub use attachment::{AttachmentRow, ChunkRow};
@@ -43,7 +45,7 @@ pub use command::{
     Append, CreateConversation, KeySetRef, NewParticipant, Operation, ParticipantRef, Predecessor, Purge,
     Section, decode_command, encode_command, encode_operation,
 };
-pub use desk::command::{AppendOptions, DeskAction};
+pub use desk::command::DeskAction;
 pub use desk::listing::IndexRow;
 pub use desk::query::{Activity, ActivityBefore, ChangesAfter, DeskOf, IndexStatus};
 pub use desk::row::DeskRow;

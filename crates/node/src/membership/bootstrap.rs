@@ -18,7 +18,7 @@ use eunoe_cluster::peer::outcome::{PeerState, RootMaterial};
 use eunoe_cluster::transparency::log_key;
 use eunoe_core::control::{self, NodeRow, NodeState, Rejection, Reply};
 use eunoe_crypto::{DealtRoot, Entropy, Levels, MetaPage};
-use eunoe_custody::{GenesisParams, PreparedGenesis, prepare_genesis};
+use eunoe_keyring::{GenesisParams, PreparedGenesis, prepare_genesis};
 use eunoe_raft::{GroupHandle, MembershipError, Node};
 use eunoe_types::{GroupId, NodeId, TimeMs};
 use eunoe_vault::Slot;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_chat::chat::Hub;
+use eunoe_chat::messaging::Hub;
 use eunoe_cluster::backup::setup::BackupHandle;
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::failpoint::{self, Failpoint};

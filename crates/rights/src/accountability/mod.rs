@@ -16,7 +16,7 @@ use eunoe_chat::ledger::AccessLedger;
 use eunoe_chat::retention_rules::RetentionService;
 
 use crate::notifier::Notifier;
-use crate::rights::RightsService;
+use crate::subjects::RightsService;
 
 /// The calls on recipients, the access ledger, breaches, documents and reports.
 pub struct AccountabilityService {

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use eunoe_chat::call::caller::{Caller, Reader};
-use eunoe_chat::chat::ConversationView;
-use eunoe_chat::chat::conversations::reply_error;
-use eunoe_chat::chat::dating::already_expired;
 use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::gate::permit::Involvement;
+use eunoe_chat::messaging::ConversationView;
+use eunoe_chat::messaging::conversations::reply_error;
+use eunoe_chat::messaging::dating::already_expired;
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::cache::CachedConversation;
 use eunoe_chat::storage::naming::{ConversationName, Person};
@@ -21,7 +21,7 @@ use eunoe_proto::record::{ChangeKind, Unused};
 use eunoe_types::{ConversationId, Kid, TenantId, TimeMs, limits};
 
 use super::DeskService;
-use crate::rights::policy::stale;
+use crate::subjects::policy::stale;
 
 /// How long before its expiry a conversation can no longer be reopened, so that the two never race.
 const REOPEN_MARGIN_MS: u64 = 60_000;

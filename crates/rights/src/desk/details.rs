@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use eunoe_chat::call::caller::{Caller, Reader};
-use eunoe_chat::chat::ConversationView;
-use eunoe_chat::chat::desk_state::{merged, stored_details};
 use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::gate::masking::Masking;
 use eunoe_chat::gate::permit::{self, Involvement, Rules};
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::inventory::Value;
+use eunoe_chat::messaging::ConversationView;
+use eunoe_chat::messaging::desk_state::{merged, stored_details};
 use eunoe_chat::records::{Opened, retry_conflicts, unchanged};
 use eunoe_chat::storage::cache::{CachedConversation, conversation_not_found};
 use eunoe_chat::storage::journal::Entry;

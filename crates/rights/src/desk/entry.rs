@@ -3,18 +3,18 @@
 use std::sync::Arc;
 
 use eunoe_chat::call::caller::{Caller, Reader};
-use eunoe_chat::chat::{ConversationView, page_size};
 use eunoe_chat::cipher::decrypt::{MaybeErased, MessageView, ParticipantView};
 use eunoe_chat::gate::permit::{Involvement, is_permitted};
 use eunoe_chat::gate::permitted_read::PermittedRead;
 use eunoe_chat::ledger::buffer::Visit;
+use eunoe_chat::messaging::{ConversationView, page_size};
 use eunoe_chat::storage::cache::CachedConversation;
 use eunoe_chat::storage::content::PartContent;
 use eunoe_chat::storage::naming::marker_name;
 use eunoe_chat::wire::bounded;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{ConversationState, OlderMessages, ParticipantKind, Viewer};
-use eunoe_custody::Tenant;
+use eunoe_keyring::Tenant;
 use eunoe_proto::chat::ConversationState as State;
 use eunoe_proto::desk::InboxFilter;
 use eunoe_proto::record::ReadMarker;

@@ -1,7 +1,7 @@
 //! Lists a page of an inbox.
 
 use eunoe_chat::call::caller::{Caller, Reader};
-use eunoe_chat::chat::page_size::RESPONSE_BYTES_MAX;
+use eunoe_chat::messaging::page_size::RESPONSE_BYTES_MAX;
 use eunoe_chat::page_token::{decode_cursor, encode_cursor, invalid_token};
 use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::wire::page_size;

@@ -16,10 +16,10 @@ use std::sync::Arc;
 
 use eunoe_chat::call::CallContext;
 use eunoe_chat::call::permits::CallLimiter;
-use eunoe_chat::chat::ChatService;
 use eunoe_chat::cipher::Cipher;
 use eunoe_chat::gate::PolicyGate;
 use eunoe_chat::ledger::AccessLedger;
+use eunoe_chat::messaging::ChatService;
 use eunoe_chat::storage::cache::ConversationCache;
 
 use crate::search_index::Indexer;

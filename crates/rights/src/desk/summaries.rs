@@ -1,13 +1,13 @@
 //! Lists a person's conversations as they see them, each with its preview and its unread messages.
 
 use eunoe_chat::call::caller::{Caller, Reader};
-use eunoe_chat::chat::activity;
-use eunoe_chat::chat::page_size::RESPONSE_BYTES_MAX;
+use eunoe_chat::messaging::activity;
+use eunoe_chat::messaging::page_size::RESPONSE_BYTES_MAX;
 use eunoe_chat::storage::encrypted::EncryptedView;
 use eunoe_chat::wire::{bounded, page_size};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{ParticipantKind, Profile, Viewer};
-use eunoe_custody::Tenant;
+use eunoe_keyring::Tenant;
 use eunoe_proto::desk::ListSummariesRequest;
 use eunoe_types::{ConversationId, TenantId, TimeMs, limits};
 

@@ -13,7 +13,7 @@ use eunoe_chat::ledger::AccessLedger;
 use eunoe_chat::storage::cache::ConversationCache;
 
 use crate::notifier::Notifier;
-use crate::rights::RightsService;
+use crate::subjects::RightsService;
 
 /// The calls that request, follow and cancel erasures.
 pub struct ErasureService {

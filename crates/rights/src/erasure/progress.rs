@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_chat::chat::tokens::{decode_number, encode_number};
+use eunoe_chat::messaging::tokens::{decode_number, encode_number};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::wait_changed;
 use eunoe_core::StateView;

@@ -9,13 +9,13 @@ use eunoe_chat::storage::naming::ConversationName;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{self, ErasureRow};
 use eunoe_crypto::{KeyKind, RequesterKey};
-use eunoe_custody::Tenant;
 use eunoe_evidence::Ticket;
+use eunoe_keyring::Tenant;
 use eunoe_types::{ErasureId, Kid, RequesterMac, TenantId};
 
 use super::ErasureService;
 use super::request::{ErasureRequest, ErasureTarget};
-use crate::rights::tickets::{CommitmentOpening, commitment_opening};
+use crate::subjects::tickets::{CommitmentOpening, commitment_opening};
 
 impl ErasureService {
     /// Returns the id of the requested erasure. The same request id yields the same erasure id.

@@ -7,8 +7,8 @@ use eunoe_chat::call::keyed::keyed;
 use eunoe_chat::wire::bounded;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::record::{Collection, RECIPIENT_TAG_BYTES, RecordName};
-use eunoe_custody::Tenant;
 use eunoe_evidence::merkle::leaf_hash;
+use eunoe_keyring::Tenant;
 use eunoe_types::{Kid, TimeMs, limits};
 
 /// The outbox of one recipient.

@@ -11,7 +11,7 @@ use eunoe_types::{Kid, VirtualShard, limits};
 use tokio::task::yield_now;
 
 use super::{Indexer, Replica, Sought, at, decode, encode, person};
-use crate::rights::attributes::identifying_ids;
+use crate::subjects::attributes::identifying_ids;
 
 /// The steps with which a search reads a group's changes. If more remain, it scans.
 const FOLLOW_STEPS_MAX: usize = 64;

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::node_error::NodeError;
-use eunoe_custody::as_scan;
+use eunoe_keyring::as_scan;
 use eunoe_search::{Followed, Kind, SearchIndex, TenantIndex};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::answer::follow;
 use super::{Indexer, Replica};
-use crate::rights::attributes::identifying_ids;
+use crate::subjects::attributes::identifying_ids;
 
 /// The time between rounds that no search has asked for. A conversation is read once for all its messages in between.
 const INTERVAL: Duration = Duration::from_secs(60);

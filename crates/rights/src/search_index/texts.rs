@@ -1,8 +1,8 @@
 //! The texts that searches compare. The index takes them from here too, so that it cannot miss one.
 
-use eunoe_chat::chat::{MaybeErased, PartContent};
 use eunoe_chat::cipher::decrypt::MessageView;
 use eunoe_chat::inventory::{Duty, Lookup, Value};
+use eunoe_chat::messaging::{MaybeErased, PartContent};
 use eunoe_chat::storage::content::{Naming, json_strings};
 use eunoe_proto::record::Details;
 

@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_chat::chat::{self, Ack, ChatService, Sequencer};
+use eunoe_chat::messaging::{self, Ack, ChatService, Sequencer};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::health::Faults;
 use eunoe_proto::chat::{
@@ -42,7 +42,7 @@ pub(super) fn result(stored: ApiResult<Ack>, faults: &Faults) -> AppendResult {
 }
 
 /// A message that is within the limits, or else the error and the conversation that it names.
-type Parsed = Result<chat::MessageInput, (ApiError, Option<ConversationId>)>;
+type Parsed = Result<messaging::MessageInput, (ApiError, Option<ConversationId>)>;
 
 #[expect(clippy::result_large_err, reason = "a message is larger than the error")]
 fn parse(message: Option<MessageInput>) -> Parsed {

@@ -2,7 +2,7 @@
 
 use std::time::SystemTime;
 
-use eunoe_chat::chat::{Caller, Reader};
+use eunoe_chat::messaging::{Caller, Reader};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_types::{ErrorCode, TenantId};
 use futures::stream::{self, Stream, StreamExt as _};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use eunoe_chat::chat::{ChatService, ConversationName, NewConversation, Reader, TailRequest};
+use eunoe_chat::messaging::{ChatService, ConversationName, NewConversation, Reader, TailRequest};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::health::Faults;
 use eunoe_proto::chat as proto;

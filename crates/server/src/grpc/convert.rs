@@ -1,6 +1,6 @@
 //! Conversions from the node's results to protocol messages.
 
-use eunoe_chat::chat::{
+use eunoe_chat::messaging::{
     Ack, Annotation, ConversationView, EditAck, MaybeErased, MessageView, PartContent, PartView,
     ParticipantView, Piece, RedactionAck,
 };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use eunoe_chat::chat::{Caller, ChatService, ConversationName, Reader};
+use eunoe_chat::messaging::{Caller, ChatService, ConversationName, Reader};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::env;
 use eunoe_cluster::health::Faults;

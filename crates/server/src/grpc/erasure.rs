@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use eunoe_chat::chat::ConversationName;
+use eunoe_chat::messaging::ConversationName;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::health::Faults;
 use eunoe_core::control::ErasureState;
@@ -12,10 +12,10 @@ use eunoe_node::services::Services;
 use eunoe_proto::erasure as proto;
 use eunoe_proto::erasure::erasure_service_server;
 use eunoe_proto::erasure::request_erasure_request::Target;
-use eunoe_rights::dsar::RequestService;
 use eunoe_rights::erasure::ErasureService;
 use eunoe_rights::erasure::cancel::ErasureCanceller;
 use eunoe_rights::erasure::request::{ErasureRequest, ErasureTarget, ErasureView, ErasureViewer};
+use eunoe_rights::requests::RequestService;
 use eunoe_types::{ErasureId, ErrorCode, Role, TenantId, TimeMs, limits};
 use futures::StreamExt as _;
 

@@ -13,7 +13,7 @@ use eunoe_cluster::health::{Faults, Health, HealthState, Impairment};
 use eunoe_cluster::telemetry::attribute::Attribute;
 use eunoe_cluster::telemetry::trace;
 use eunoe_node::residency::transfers::{Recipient, TransferPolicy};
-use eunoe_rights::dsar::{RequestService, link};
+use eunoe_rights::requests::{RequestService, link};
 use eunoe_types::{ErrorCode, Retry, Role};
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, select};

@@ -1,6 +1,6 @@
 //! Request validation. Every API limit is checked here, and every error names the field.
 
-use eunoe_chat::chat::{
+use eunoe_chat::messaging::{
     Annotation, ConversationName, EditInput, MessageInput, MessageName, MessageRef, NewConversation,
     PageRequest, PageStart, PageView, PartContent, PartInput, Person, UploadInput,
 };
@@ -381,10 +381,10 @@ fn purposes(given: Vec<String>) -> ApiResult<Vec<String>> {
     Ok(given)
 }
 
-fn origin_file(id: &[u8], omits_erased: bool) -> ApiResult<Option<eunoe_chat::chat::OriginFile>> {
+fn origin_file(id: &[u8], omits_erased: bool) -> ApiResult<Option<eunoe_chat::messaging::OriginFile>> {
     match id.len() {
         0 => Ok(None),
-        16..=64 => Ok(Some(eunoe_chat::chat::OriginFile {
+        16..=64 => Ok(Some(eunoe_chat::messaging::OriginFile {
             id: id.to_vec(),
             omits_erased,
         })),

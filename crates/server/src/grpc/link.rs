@@ -3,7 +3,7 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_rights::dsar::link::LinkHolder;
+use eunoe_rights::requests::link::LinkHolder;
 use eunoe_types::{ErrorCode, Role};
 
 use crate::tls::{ClientIdentity, TenantScope};

@@ -1,6 +1,6 @@
 //! The requests of people who write with their own token: what they may leave out, and whom they may name.
 
-use eunoe_chat::chat::{ChatService, NewConversation};
+use eunoe_chat::messaging::{ChatService, NewConversation};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_proto::chat::{CreateConversationRequest, Participant, ParticipantKind, Profile};
 use eunoe_types::{Role, TenantId};

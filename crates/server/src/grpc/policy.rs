@@ -8,7 +8,7 @@ use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::health::Faults;
 use eunoe_proto::policy as proto;
 use eunoe_proto::policy::policy_service_server::PolicyService;
-use eunoe_rights::rights::RightsService;
+use eunoe_rights::subjects::RightsService;
 use eunoe_types::{RetentionPeriods, limits};
 
 use super::service::service;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use eunoe_chat::chat::ChatService;
+use eunoe_chat::messaging::ChatService;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::health::Faults;
 use eunoe_node::services::Services;
@@ -15,10 +15,10 @@ use eunoe_proto::rights::export_subject_response::Item;
 use eunoe_proto::rights::hold_service_server::HoldService;
 use eunoe_proto::rights::rectify_message_request::Message;
 use eunoe_proto::rights::subject_service_server::SubjectService;
-use eunoe_rights::dsar::RequestService;
-use eunoe_rights::rights::RightsService;
-use eunoe_rights::rights::export::stream::ExportItem;
-use eunoe_rights::rights::rectify::Rectification;
+use eunoe_rights::requests::RequestService;
+use eunoe_rights::subjects::RightsService;
+use eunoe_rights::subjects::export::stream::ExportItem;
+use eunoe_rights::subjects::rectify::Rectification;
 use eunoe_types::Role;
 use futures::StreamExt as _;
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use eunoe_chat::chat::{
+use eunoe_chat::messaging::{
     Caller, ChatService, FeedEvent, FeedHandle, Position, TailEvent, TailRequest, TailStart,
 };
 use eunoe_cluster::api_error::{ApiError, ApiResult};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_chat::chat::ChatService;
+use eunoe_chat::messaging::ChatService;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_proto::chat::{PutAttachmentRequest, PutAttachmentResponse, put_attachment_request};
 use eunoe_types::{ErrorCode, Outcome, Retry, limits};

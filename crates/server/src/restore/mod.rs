@@ -37,7 +37,7 @@ use eunoe_cluster::signing::attester::Signer;
 use eunoe_cluster::vaults;
 use eunoe_core::control::{self, BackupSetKind, RestoreSource, RootRow};
 use eunoe_crypto::{KeyArena, Locking, RootKey};
-use eunoe_custody::{ShareCombiner, open_deferred};
+use eunoe_keyring::{ShareCombiner, open_deferred};
 use eunoe_raft::Node;
 use eunoe_store::{RocksStates, Snapshot, StateEngine as _, StateFactory as _};
 use eunoe_types::{BootId, Fault, GroupId, NodeId};

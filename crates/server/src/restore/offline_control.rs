@@ -15,7 +15,7 @@ use eunoe_core::control::{
 };
 use eunoe_core::{Capability, Machine as _, StateView, Txn};
 use eunoe_crypto::{KeyArena, RootKey};
-use eunoe_custody::{
+use eunoe_keyring::{
     Keyring, KeyringLimits, ShareCombiner, VerifyError, root_commitments, share_among, sharing_params,
 };
 use eunoe_raft::Node;
@@ -282,7 +282,7 @@ impl OfflineControl {
     /// Verifies that the root read back from the vault unwraps the same keys as the former root.
     fn verify_rekey(
         &self,
-        keys: &eunoe_custody::Unsealed,
+        keys: &eunoe_keyring::Unsealed,
         arena: &KeyArena,
         vault: &Vault,
         slot: Slot,

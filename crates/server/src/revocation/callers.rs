@@ -5,7 +5,7 @@ use std::sync::Arc;
 use eunoe_chat::gate::PolicyGate;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::identity::revocations::Revocations;
-use eunoe_custody::Keyring;
+use eunoe_keyring::Keyring;
 use eunoe_types::{ErrorCode, Outcome, Retry};
 use futures::future::BoxFuture;
 

@@ -93,12 +93,12 @@ mod tests {
         let subscriber = tracing_subscriber::registry().with(json_lines(file.reopen().unwrap()));
         tracing::subscriber::with_default(subscriber, || {
             tracing::info!(target: "eunoe_chat::ledger::flush", "{MESSAGE}");
-            tracing::info!(target: "eunoe_rights::rights::jobs", "");
+            tracing::info!(target: "eunoe_rights::subjects::jobs", "");
             tracing::info!(target: "eunoe_cluster::rekey::driver", "");
             tracing::info!(target: "eunoe_cluster::rekey::verify", "");
             tracing::info!(target: "eunoe_cluster::rekeying", "");
             tracing::info!(target: "eunoe_node::observer", "");
-            tracing::info!(target: "eunoe_custody::rekey", "");
+            tracing::info!(target: "eunoe_keyring::rekey", "");
         });
         let text = std::fs::read_to_string(file.path()).unwrap();
         let lines: Vec<serde_json::Value> = text.lines().map(|line| line.parse().unwrap()).collect();
@@ -112,7 +112,7 @@ mod tests {
                 "eunoe_node::erasure::verify",
                 "eunoe_node::rekeying",
                 "eunoe_node::observer",
-                "eunoe_custody::rekey"
+                "eunoe_keyring::rekey"
             ]
         );
     }

@@ -11,10 +11,11 @@ use tracing_subscriber::registry::LookupSpan;
 const NODE_CRATES: [&str; 4] = ["eunoe_cluster", "eunoe_chat", "eunoe_rights", "eunoe_node"];
 
 /// Modules of those crates that log under another name, as do their submodules. The first match counts.
-const RELEASED_NAMES: [(&str, &str); 5] = [
+const RELEASED_NAMES: [(&str, &str); 6] = [
     ("rekey::driver", "erasure::rekey"),
     ("rekey", "erasure"),
     ("signing", "custody"),
+    ("subjects", "rights"),
     ("time_sync", "timekeeping"),
     ("vaults", "custody::vaults"),
 ];

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use eunoe_core::control::{self, Command, KeyOutcome, Rejection, Reply};
-use eunoe_custody::PreparedKey;
+use eunoe_keyring::PreparedKey;
 use eunoe_raft::{RoundReceiver, RoundSender, Turn};
 use eunoe_types::Kid;
 use tokio::sync::{mpsc, oneshot};

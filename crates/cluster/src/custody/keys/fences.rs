@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use eunoe_core::{Capability, control};
-use eunoe_custody::Keyring;
+use eunoe_keyring::Keyring;
 use eunoe_raft::ReadError;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;

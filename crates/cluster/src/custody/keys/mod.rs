@@ -14,7 +14,7 @@ use std::time::Duration;
 use eunoe_core::StateView;
 use eunoe_core::control::KeyOutcome;
 use eunoe_crypto::{ContentKey, KeyRefs, SecretKey};
-use eunoe_custody::{Conversation, HeldKey, Keyring, KeyringError, PreparedKey, Tenant, Unsealed};
+use eunoe_keyring::{Conversation, HeldKey, Keyring, KeyringError, PreparedKey, Tenant, Unsealed};
 use eunoe_types::{Bucket, ConversationId, Kid, TenantId};
 use tokio::sync::Mutex;
 use tokio::time::Instant;

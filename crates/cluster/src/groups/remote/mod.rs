@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use eunoe_core::data::Query;
 use eunoe_core::{ShardRange, control};
-use eunoe_custody::Keyring;
+use eunoe_keyring::Keyring;
 use eunoe_proto::peer::{FindCandidatesRequest, FindCandidatesResponse};
 use eunoe_raft::{GroupHandle, watch};
 use eunoe_types::{Fault, GroupId, NodeId};

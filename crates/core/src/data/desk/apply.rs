@@ -2,9 +2,10 @@
 
 use eunoe_types::{ConversationId, Fault, Seq, TimeMs, limits};
 
-use super::command::{AppendOptions, DeskAction};
+use super::command::DeskAction;
 use super::row::DeskRow;
 use crate::Txn;
+use crate::data::append_options::AppendOptions;
 use crate::data::apply::{Answer, participant_number};
 use crate::data::command::{Append, NewParticipant};
 use crate::data::last_head::LastHead;

@@ -7,7 +7,7 @@ use eunoe_chat::call::keyed::keyed;
 use eunoe_chat::gate::subject::Subject;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::hex_bytes::parse_hex;
-use eunoe_custody::Tenant;
+use eunoe_keyring::Tenant;
 use eunoe_proto::accountability::{
     GetHandlesRequest, GetHandlesResponse, WriteBackRequest, WriteBackResponse,
 };
@@ -15,7 +15,7 @@ use eunoe_proto::rights::Attribute;
 use eunoe_types::{Kid, TenantId};
 
 use crate::accountability::AccountabilityService;
-use crate::rights::attributes::check_count;
+use crate::subjects::attributes::check_count;
 
 fn masked(tenant: &Tenant, tag: &[u8], bytes: &[u8]) -> [u8; 16] {
     let mut mask = keyed(tenant, "handle mask", &[tag]);

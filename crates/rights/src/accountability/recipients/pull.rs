@@ -26,7 +26,7 @@ use super::transfer;
 use crate::accountability::AccountabilityService;
 use crate::notifier::erasures::Readiness;
 use crate::notifier::item::{Outbox, notification_id, position};
-use crate::rights::family::stored_kid;
+use crate::subjects::family::stored_kid;
 
 /// Maximum notifications per page or acknowledgement.
 pub(super) const PAGE_MAX: usize = 200;

@@ -9,7 +9,7 @@ use eunoe_proto::policy::{ProcessingPolicy, Purpose, Retention};
 use eunoe_types::{Fault, Kid, TimeMs, limits};
 
 use crate::accountability::AccountabilityService;
-use crate::rights::cases::deadline::parse;
+use crate::subjects::cases::deadline::parse;
 
 /// A tenant's state at one time.
 #[derive(Default)]

@@ -11,14 +11,14 @@ mod suspended;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap, HashMap};
 
 use eunoe_chat::call::caller::{Caller, Reader};
-use eunoe_chat::chat::page_size::RESPONSE_BYTES_MAX;
 use eunoe_chat::cipher::decrypt::MessageView;
 use eunoe_chat::gate::permitted_read::PermittedRead;
+use eunoe_chat::messaging::page_size::RESPONSE_BYTES_MAX;
 use eunoe_chat::storage::naming::ConversationName;
 use eunoe_chat::wire::{bounded, optional_time, page_size};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{MessageAt, MessageRef, Page, Viewer};
-use eunoe_custody::as_scan;
+use eunoe_keyring::as_scan;
 use eunoe_proto::desk::SearchMessagesRequest;
 use eunoe_types::words::Words;
 use eunoe_types::{ConversationId, Kid, Seq, TenantId, TimeMs, limits};

@@ -34,7 +34,7 @@ use eunoe_cluster::peer::calls::Peers;
 use eunoe_cluster::peer::outcome::{ApprovalRefusal, GroupChange, PeerState};
 use eunoe_core::control::{self, Command, NodeRow, NodeState, Rejection, Reply};
 use eunoe_core::placement::SiteError;
-use eunoe_custody::Keyring;
+use eunoe_keyring::Keyring;
 use eunoe_node::membership::changes::{self, CHANGE_TIMEOUT};
 use eunoe_node::quarantine::Rollbacks;
 use eunoe_node::replicas::status;

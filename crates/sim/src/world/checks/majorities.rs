@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 
 use eunoe_core::StateView;
 use eunoe_core::control::{self, NodeState, RootRow, ShareKeys};
-use eunoe_custody::{ShareCombiner, open_deferred};
+use eunoe_keyring::{ShareCombiner, open_deferred};
 use eunoe_types::{Fault, NodeId};
 use eunoe_vault::Slot;
 

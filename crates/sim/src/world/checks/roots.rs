@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, DestructionStatus};
 use eunoe_crypto::{DeferredShare, RootShare};
-use eunoe_custody::open_deferred;
+use eunoe_keyring::open_deferred;
 use eunoe_types::{Fault, GroupId, NodeId};
 use eunoe_vault::Slot;
 

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use eunoe_chat::chat::PageStart;
+use eunoe_chat::messaging::PageStart;
 use eunoe_cluster::time_sync::confirm::{Direction, confirm_time};
 use eunoe_core::control;
 use eunoe_types::{Fault, Kid};

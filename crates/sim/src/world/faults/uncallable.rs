@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use eunoe_chat::chat::PageStart;
+use eunoe_chat::messaging::PageStart;
 use eunoe_raft::GroupHandle;
 use rand::RngExt as _;
 

@@ -1,7 +1,7 @@
 //! Performs the operations of a sequence on a node's services.
 
 use eunoe_chat::call::requester::RequesterIdentity;
-use eunoe_chat::chat::{
+use eunoe_chat::messaging::{
     Annotation, Caller, ConversationName, MessageInput, NewConversation, PartContent, PartInput, Person,
 };
 use eunoe_chat::wire::timestamp;
@@ -15,7 +15,7 @@ use eunoe_proto::{accountability, desk};
 use eunoe_rights::desk::changes::Target;
 use eunoe_rights::erasure::cancel::ErasureCanceller;
 use eunoe_rights::erasure::request::{ErasureRequest, ErasureTarget};
-use eunoe_rights::rights::RightsService;
+use eunoe_rights::subjects::RightsService;
 use eunoe_types::{ConversationId, ErasureId, Role, TenantId, TimeMs};
 
 use super::ops::{By, Chat, Op, Outcome, Purpose, Step, Wait, Who};

@@ -1,6 +1,6 @@
 //! Reads from a node's services what a sequence compares with the model.
 
-use eunoe_chat::chat::{
+use eunoe_chat::messaging::{
     Caller, ConversationName, MaybeErased, MessageView, PageRequest, PageStart, PageView, PartContent,
 };
 use eunoe_cluster::api_error::ApiResult;
@@ -9,7 +9,7 @@ use eunoe_core::data::ConversationState;
 use eunoe_proto::accountability::{self, Notification};
 use eunoe_proto::rights::{self, DeferredErasure};
 use eunoe_rights::erasure::request::ErasureViewer;
-use eunoe_rights::rights::export::stream::ExportItem;
+use eunoe_rights::subjects::export::stream::ExportItem;
 use futures::TryStreamExt as _;
 
 use super::calls::{Calls, DPO, PLATFORM, RECIPIENT, address, erasure_id, name, reference, request};

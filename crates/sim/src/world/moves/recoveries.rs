@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use eunoe_chat::chat::PageStart;
+use eunoe_chat::messaging::PageStart;
 use eunoe_core::ShardMap;
 use eunoe_node::replicas::operator;
 use eunoe_node::replicas::recovery::{self, Choice, Stage};

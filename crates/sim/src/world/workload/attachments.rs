@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use eunoe_chat::call::caller;
-use eunoe_chat::chat::{ConversationName, UploadInput};
+use eunoe_chat::messaging::{ConversationName, UploadInput};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_node::services::Services;
 use eunoe_raft::TransportError;

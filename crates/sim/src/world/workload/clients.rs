@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use eunoe_chat::chat::PageStart;
+use eunoe_chat::messaging::PageStart;
 use eunoe_types::Seq;
 use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};

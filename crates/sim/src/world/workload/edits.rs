@@ -1,7 +1,7 @@
 //! Calls that edit or redact a message.
 
 use eunoe_chat::call::caller;
-use eunoe_chat::chat::{ConversationName, EditInput, MessageRef};
+use eunoe_chat::messaging::{ConversationName, EditInput, MessageRef};
 use eunoe_core::data::RedactionReason;
 
 use super::ledger::KnownChat;

@@ -1,7 +1,7 @@
 //! Calls that request, cancel or fetch an erasure.
 
 use eunoe_chat::call::caller;
-use eunoe_chat::chat::ConversationName;
+use eunoe_chat::messaging::ConversationName;
 use eunoe_rights::erasure::cancel::ErasureCanceller;
 use eunoe_rights::erasure::request::{ErasureRequest, ErasureTarget, ErasureView, ErasureViewer};
 use eunoe_types::{ConversationId, ErasureId};

@@ -1,7 +1,7 @@
 //! Converts between the numbers in a history and the names that the servers use.
 
 use eunoe_chat::call::requester::RequesterIdentity;
-use eunoe_chat::chat::{
+use eunoe_chat::messaging::{
     MaybeErased, MessageView, NewConversation, PartContent, PartInput, ParticipantView, Person as Named,
 };
 use eunoe_core::control::DEFAULT_CLASS;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use eunoe_chat::call::caller;
-use eunoe_chat::chat::{
+use eunoe_chat::messaging::{
     Ack, ConversationName, MessageInput, MessagePage, PageRequest, PageStart, TailStart as Start,
 };
 use eunoe_cluster::api_error::{ApiError, ApiResult};
@@ -363,10 +363,10 @@ impl Caller {
         &self,
         call: CallId,
         chat: Chat,
-        event: eunoe_chat::chat::TailEvent,
-        position: eunoe_chat::chat::Position,
+        event: eunoe_chat::messaging::TailEvent,
+        position: eunoe_chat::messaging::Position,
     ) -> bool {
-        use eunoe_chat::chat::TailEvent as NodeTailEvent;
+        use eunoe_chat::messaging::TailEvent as NodeTailEvent;
         let event = match event {
             NodeTailEvent::Message(message) => TailEvent::Message(names::row(&message)),
             // Nothing is withheld in these tenants, so the oracle rejects this unless an erasure explains it.

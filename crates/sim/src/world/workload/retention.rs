@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use eunoe_chat::chat::PageStart;
+use eunoe_chat::messaging::PageStart;
 use eunoe_chat::retention_rules::NewRetention;
 use eunoe_types::RetentionPeriods;
 

@@ -1,6 +1,6 @@
 //! Performs the calls of the desk workload on a node's services.
 
-use eunoe_chat::chat::{
+use eunoe_chat::messaging::{
     Annotation, Caller, ConversationName, MessageInput, MessageRef, MessageView, PageRequest, PageStart,
     PageView, Person as Named,
 };

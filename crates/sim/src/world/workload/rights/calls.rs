@@ -1,7 +1,7 @@
 //! Performs the calls of the rights workload on a node's services.
 
 use eunoe_chat::call::caller;
-use eunoe_chat::chat::{ConversationName, MessageInput, NewConversation, PageRequest, PageStart};
+use eunoe_chat::messaging::{ConversationName, MessageInput, NewConversation, PageRequest, PageStart};
 use eunoe_chat::wire::timestamp;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::DEFAULT_CLASS;
@@ -197,7 +197,7 @@ impl Case {
         self.chat = Some(
             services
                 .chat
-                .create_conversation(tenant, &eunoe_chat::chat::Caller::PLATFORM, new)
+                .create_conversation(tenant, &eunoe_chat::messaging::Caller::PLATFORM, new)
                 .await?
                 .0
                 .id,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use eunoe_chat::chat::{
+use eunoe_chat::messaging::{
     Caller, ConversationName, EditInput, MessageInput, MessageRef, NewConversation, PartContent, PartInput,
 };
 use eunoe_chat::retention_rules::NewRetention;

@@ -1,0 +1,94 @@
+//! Redactions, which remove a message's content and need no key.
+
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_core::data::{Operation, Redact, RedactionReason, Reply, RevisionState};
+use eunoe_proto::record::ChangeKind;
+use eunoe_types::{MessageId, Seq, TenantId, TimeMs};
+
+use crate::call::caller::{Caller, Reader};
+use crate::gate::permit::Refusal;
+use crate::messaging::conversations::reply_error;
+use crate::messaging::{ChatService, MessageRef};
+use crate::records::retry_conflicts;
+use crate::storage::journal::Entry;
+use crate::storage::loss::{Loss, Trace};
+use crate::storage::naming::ConversationName;
+
+/// Acknowledges that a message's content was removed.
+#[derive(Clone, Copy, Debug)]
+pub struct RedactionAck {
+    /// The message's id.
+    pub id: MessageId,
+    /// Its sequence number.
+    pub seq: Seq,
+    /// The reason for the first redaction.
+    pub reason: RedactionReason,
+    /// The time of the redaction.
+    pub time: TimeMs,
+    /// Whether the message was already redacted.
+    pub replayed: bool,
+}
+
+impl ChatService {
+    /// Removes a message's content.
+    pub async fn redact(
+        &self,
+        tenant: &TenantId,
+        caller: &Caller,
+        name: &ConversationName,
+        message: &MessageRef,
+        purpose: &str,
+        reason: RedactionReason,
+    ) -> ApiResult<RedactionAck> {
+        self.context.quota.take(tenant, 1)?;
+        retry_conflicts(|| self.try_redact(tenant, caller, name, message, purpose, reason)).await
+    }
+
+    async fn try_redact(
+        &self,
+        tenant: &TenantId,
+        caller: &Caller,
+        name: &ConversationName,
+        message: &MessageRef,
+        purpose: &str,
+        reason: RedactionReason,
+    ) -> ApiResult<RedactionAck> {
+        let cached = self.accessible(tenant, &Reader::Tenant, name, purpose).await?;
+        let target = self.edit_target(&cached.id, message).await?;
+        let seq = target.seq;
+        if self.gate.awaits_confirmation(cached.tenant())? {
+            return Err(Refusal::RestoreUnconfirmed.into());
+        }
+        let loss = Loss::of_message(&self.context.groups, cached.tenant(), &cached.id).await?;
+        if !matches!(target.row.revision_state, RevisionState::Redacted { .. }) {
+            self.ledger
+                .note_message_change(tenant, caller, ChangeKind::Redaction, &cached, target.owners())
+                .await?;
+        }
+        let operation = Operation::Redact(Redact {
+            conversation: cached.id,
+            seq,
+            time: self.context.groups.clock().date_or_own(),
+            reason,
+        });
+        let first_reason = match target.row.revision_state {
+            RevisionState::Redacted { reason, .. } => reason,
+            RevisionState::Original | RevisionState::Edited { .. } => reason,
+        };
+        let trace = Trace::Message(
+            self.journal(&cached),
+            Entry::Redaction(target.row.id, first_reason),
+        );
+        let reply = loss.commit(operation, trace).await?;
+        let Reply::Redacted(redacted) = reply else {
+            return Err(reply_error(&reply));
+        };
+        Ok(RedactionAck {
+            id: target.row.id,
+            seq,
+            reason: redacted.reason,
+            time: redacted.time,
+            replayed: redacted.replayed,
+        })
+    }
+}

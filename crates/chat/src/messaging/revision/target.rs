@@ -1,0 +1,106 @@
+//! Reads the message that an edit or a redaction changes.
+
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::data::{
+    self, KeySetRow, MessageAt, MessageRow, Page, ParticipantKind, RevisionState, Viewer,
+};
+use eunoe_crypto::{KeyKind, KeyRefs};
+use eunoe_types::{ConversationId, Day, Fault, Kid, Seq};
+
+use crate::messaging::{ChatService, MessageRef};
+use crate::storage::rejection::{no_such_message, rejection_error};
+
+/// A message's state before an edit.
+pub(crate) struct EditTarget {
+    pub(super) seq: Seq,
+    pub(super) row: MessageRow,
+    pub(super) author: Kid,
+    pub(super) is_by_visitor: bool,
+    /// The day and the keys of its sections.
+    pub(super) keys: Vec<(Day, KeyRefs)>,
+}
+
+impl EditTarget {
+    /// Returns the day and the retention bucket of its content.
+    pub(crate) fn bucket(&self) -> Option<(Day, Kid)> {
+        self.keys.iter().find_map(|(day, refs)| {
+            let mut refs = refs.as_slice().iter();
+            refs.find(|key| key.kind == KeyKind::Bucket)
+                .map(|key| (*day, key.kid))
+        })
+    }
+
+    /// Returns the subject keys of its content.
+    pub(super) fn owners(&self) -> Vec<Kid> {
+        let keys = self.keys.iter().flat_map(|(_, refs)| refs.owners());
+        keys.map(|key| key.kid).collect()
+    }
+
+    /// Returns whether some of its content would outlast the erasure of an owner of new content.
+    pub(super) fn lacks_owner(&self, new: &KeyRefs) -> bool {
+        new.owners()
+            .any(|owner| self.keys.iter().any(|(_, old)| !old.contains(owner.kid)))
+    }
+
+    /// Returns the error that explains why it has no bucket.
+    pub(crate) fn without_bucket(&self) -> ApiError {
+        match self.row.revision_state {
+            RevisionState::Redacted { .. } => rejection_error(&data::Rejection::MessageRedacted),
+            RevisionState::Original | RevisionState::Edited { .. } => ApiError::erased(),
+        }
+    }
+}
+
+impl ChatService {
+    /// Reads a message under its stored number. Pass the barriers first.
+    pub(super) async fn message_page(&self, id: &ConversationId, message: &MessageRef) -> ApiResult<Page> {
+        let query = MessageAt {
+            id: *id,
+            viewer: Viewer::TENANT,
+            message: *message,
+        };
+        let page = self.context.groups.of(id).ask(query).await?;
+        Some(page)
+            .filter(|page| !page.messages.is_empty())
+            .ok_or_else(no_such_message)
+    }
+
+    pub(crate) async fn edit_target(
+        &self,
+        id: &ConversationId,
+        message: &MessageRef,
+    ) -> ApiResult<EditTarget> {
+        let mut page = self.message_page(id, message).await?;
+        let (seq, row) = page.messages.pop().ok_or_else(no_such_message)?;
+        let sets = row
+            .sections
+            .iter()
+            .map(|section| page.key_sets.get(&section.key_set).cloned());
+        let sets: Option<Vec<KeySetRow>> = sets.collect();
+        let Some((author, sets)) = page.participants.get(&row.participant).zip(sets) else {
+            return Err(self
+                .cipher
+                .damaged(id, Fault::broken("a message's author or key set is missing")));
+        };
+        Ok(EditTarget {
+            seq,
+            row,
+            author: author.kid,
+            // A participant's role is that of their first appearance, but a later message may have named
+            // another.
+            is_by_visitor: author.kind == ParticipantKind::Visitor
+                || sets.iter().all(|set| set.refs.contains(author.kid)),
+            keys: sets.into_iter().map(|set| (set.day, set.refs)).collect(),
+        })
+    }
+
+    /// Returns whether all keys of a message's content are still usable.
+    pub(super) fn is_fully_readable(&self, edit_target: &EditTarget) -> ApiResult<bool> {
+        for (_, refs) in &edit_target.keys {
+            if self.context.keys.content_key(refs)?.is_none() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}

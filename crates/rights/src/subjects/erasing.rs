@@ -1,0 +1,221 @@
+//! Starts an erasure with the duties of its cause, and joins the erasures that would delay it.
+
+use eunoe_chat::messaging::Caller;
+use eunoe_chat::records::retry_conflicts;
+use eunoe_chat::storage::reach::{PersonKeys, Reach};
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::Capability;
+use eunoe_core::control::{
+    CancelErasure, Command, ErasureRow, ErasureState, KeyState, Rejection, Reply, RequestErasure,
+};
+use eunoe_proto::rights::{CaseStep, CaseStepKind};
+use eunoe_types::{ErasureId, Kid, RequesterMac, Role, TenantId};
+
+use super::RightsService;
+use crate::cascade::{Coverage, covered};
+use crate::clearance::{Cause, Clearance, Duty, Obstacle};
+
+/// Seconds by which one hold must outlast another to delay it. The nodes' clocks differ.
+const DELAY_MIN_S: u32 = 60;
+
+/// An erasure to start.
+#[derive(Clone)]
+pub(crate) struct Order<'a> {
+    pub(crate) cause: Cause,
+    pub(crate) request: RequestErasure,
+    /// The person's keys under other spellings.
+    pub(crate) spellings: Vec<Kid>,
+    /// Whether it may destroy the conversations of others that need the person's key.
+    pub(crate) includes_others: bool,
+    /// Whether two callers requested it before it could start.
+    pub(crate) is_joined: bool,
+    /// Who asks now. `None` for the cluster itself.
+    pub(crate) by: Option<(&'a TenantId, &'a Caller)>,
+}
+
+impl Order<'_> {
+    pub(crate) fn new(cause: Cause, request: RequestErasure) -> Self {
+        Self {
+            cause,
+            request,
+            spellings: Vec::new(),
+            includes_others: false,
+            is_joined: false,
+            by: None,
+        }
+    }
+
+    pub(super) fn is_by_person(&self) -> bool {
+        self.by.is_some_and(|(_, caller)| caller.role == Role::Subject)
+    }
+}
+
+/// The control group's reply with what a new erasure found, or else what prevents it.
+pub(crate) type Started = Result<(Reply, Option<Coverage>), Obstacle>;
+
+impl RightsService {
+    /// Proposes an erasure with its whole scope. If the reply names an erasure, everything that it covers is unreadable
+    /// once the fences have propagated.
+    pub(crate) async fn start_erasure(&self, order: &Order<'_>) -> ApiResult<Started> {
+        let groups = &self.context.groups;
+        let request = &order.request;
+        let mut people = Reach::Owned.of(
+            groups,
+            &[&[request.target][..], &order.spellings, &request.same_name_keys].concat(),
+        )?;
+        if !people.in_use.contains(&request.target) {
+            // The request is repeated, and the reference may be another person's by now.
+            people.in_use.clear();
+        }
+        let coverage =
+            Box::pin(
+                self.cascade
+                    .prepare(request, &people.in_use, &order.spellings, order.includes_others),
+            )
+            .await?;
+        let companions = [&people.all()[..], &order.spellings, &request.same_name_keys].concat();
+        let mut clearance = Clearance::of(self.context.records(), request.tenant).including(companions);
+        let cleared = match Box::pin(clearance.clear(order.cause, request.target)).await? {
+            Ok(cleared) => cleared,
+            Err(obstacle) => return Ok(Err(obstacle)),
+        };
+        if order.cause == Cause::Request && order.by.is_none() && self.undeferred_at(request)?.is_some() {
+            // It was cancelled during the checks, before the release that cleared it.
+            return Ok(Err(Obstacle::Hold));
+        }
+        // Both come before the fence, so that no erasure lacks them.
+        self.note_erasure(order, &people.in_use).await?;
+        let all = people.all();
+        if order.cause.has(Duty::NotifyRecipients) {
+            retry_conflicts(|| self.notifier.prepare_erasure_notifications(request, &all)).await?;
+        }
+        let (id, created) = match cleared.erase(groups, request).await? {
+            Reply::Erasure { id, created } => (id, created),
+            Reply::Rejected(Rejection::Held) => return Ok(Err(Obstacle::Hold)),
+            reply @ (Reply::Rejected(_) | Reply::Done | Reply::Keys(_)) => return Ok(Ok((reply, None))),
+        };
+        Box::pin(self.follow_fence(order, id, created, &people))
+            .await
+            .map_err(ApiError::after_the_effect)?;
+        Ok(Ok((Reply::Erasure { id, created }, coverage.filter(|_| created))))
+    }
+
+    /// Fences the rest of an erasure, and settles it with the other requests for its people.
+    async fn follow_fence(
+        &self,
+        order: &Order<'_>,
+        id: ErasureId,
+        created: bool,
+        people: &PersonKeys,
+    ) -> ApiResult<()> {
+        self.cascade.fence_all(&id, &people.all()).await?;
+        if order.is_joined {
+            self.join_erasure(id, &order.request).await?;
+        }
+        if id == order.request.id && !people.fenced.is_empty() {
+            if created {
+                self.note_erasure(order, &people.fenced).await?;
+            }
+            self.hasten_parts(id, &order.request).await?;
+        }
+        Ok(())
+    }
+
+    /// Adds an erasure to the open cases of these people, if its cause has that duty.
+    pub(super) async fn note_erasure(&self, order: &Order<'_>, people: &[Kid]) -> ApiResult<()> {
+        if !order.cause.has(Duty::NoteInCases) {
+            return Ok(());
+        }
+        let step = CaseStep {
+            kind: CaseStepKind::ErasureRequested.into(),
+            erasure_id: order.request.id.to_string(),
+            ..CaseStep::default()
+        };
+        Box::pin(self.note_in_cases(order.request.tenant, people, order.by, step)).await
+    }
+
+    /// Makes a fenced erasure final, and no later than a request asks for.
+    pub(crate) async fn join_erasure(&self, id: ErasureId, request: &RequestErasure) -> ApiResult<()> {
+        self.context.keys.barrier().await?;
+        let Some(row) = self
+            .context
+            .erasure_row(&id)?
+            .filter(|row| row.state == ErasureState::Fenced)
+        else {
+            return Ok(());
+        };
+        // `apply` takes the same requester for a retry.
+        let requester = RequesterMac(row.requester.0.map(|byte| !byte));
+        let joining = RequestErasure {
+            id,
+            requester,
+            ..request.clone()
+        };
+        let mut clearance = Clearance::of(self.context.records(), row.tenant);
+        if let Ok(cleared) = Box::pin(clearance.clear(Cause::Request, row.target)).await? {
+            cleared.erase(&self.context.groups, &joining).await?;
+        }
+        self.context.keys.barrier().await.map(drop)
+    }
+
+    /// Joins the erasures of a person's visitors and earlier keys that would end after the person's own.
+    pub(crate) async fn hasten_parts(&self, id: ErasureId, request: &RequestErasure) -> ApiResult<()> {
+        self.context.keys.barrier().await?;
+        let (Some(whole), true) = (
+            self.context.erasure_row(&id)?,
+            self.context
+                .records()
+                .supports(Capability::WaitingErasures)
+                .await?,
+        ) else {
+            return Ok(());
+        };
+        let hold_s = whole.hold_left_s(request.time);
+        let parts = covered(&self.context.groups, request)?.fenced;
+        for kid in parts.into_iter().filter(|_| whole.state.cancelled().is_none()) {
+            let Some((part, row)) = self.fence_of(kid)?.filter(|(part, row)| {
+                *part != id
+                    && row.target == kid
+                    && (row.number < whole.number || !request.same_name_keys.contains(&kid))
+            }) else {
+                continue;
+            };
+            if row.hold_left_s(request.time) > hold_s + DELAY_MIN_S.min(hold_s) {
+                self.join_erasure(
+                    part,
+                    &RequestErasure {
+                        hold_s,
+                        ..request.clone()
+                    },
+                )
+                .await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Cancels an erasure that the cluster has just started by itself.
+    pub(super) async fn take_back(&self, id: ErasureId) -> ApiResult<()> {
+        let groups = &self.context.groups;
+        let newest_tenant = None;
+        let cancel = CancelErasure {
+            id,
+            newest_tenant,
+            time: groups.clock().date_or_own(),
+        };
+        groups
+            .propose_control(Command::CancelErasure(cancel).encode().into())
+            .await?;
+        Ok(())
+    }
+
+    /// Returns the erasure that has fenced a key.
+    pub(crate) fn fence_of(&self, kid: Kid) -> ApiResult<Option<(ErasureId, ErasureRow)>> {
+        let Some(KeyState::Fenced { erasure, .. }) =
+            self.context.groups.key_state(&kid)?.map(|key| key.state)
+        else {
+            return Ok(None);
+        };
+        Ok(self.context.erasure_row(&erasure)?.map(|row| (erasure, row)))
+    }
+}

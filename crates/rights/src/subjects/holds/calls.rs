@@ -1,0 +1,238 @@
+//! Places, releases and lists legal holds.
+
+use eunoe_chat::records::propose;
+use eunoe_chat::storage::naming::ConversationName;
+use eunoe_chat::storage::pins;
+use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::wire::{self, bounded, id16, stored_time, timestamp};
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::control::{self, HoldRow, RightsAction, WriteRecords};
+use eunoe_core::record::{Collection, Expected, RecordName};
+use eunoe_proto::chat::conversation_name::Name;
+use eunoe_proto::rights::place_hold_request::Target;
+use eunoe_proto::rights::{
+    Hold, HoldGround, ListHoldsRequest, ListHoldsResponse, PlaceHoldRequest, PlaceHoldResponse,
+    ReleaseHoldRequest, ReleaseHoldResponse,
+};
+use eunoe_types::{ConversationId, HoldId, Kid, TenantId, limits};
+
+use super::waiting::defer_waiting;
+use crate::subjects::RightsService;
+
+/// Maximum bytes of a hold's note, which keeps the list of all holds below 3 MiB.
+const NOTE_BYTES_MAX: usize = 1_024;
+
+impl RightsService {
+    /// Places a hold. Everything that it covers is pinned when this returns.
+    pub async fn place_hold(
+        &self,
+        tenant_id: &TenantId,
+        request: PlaceHoldRequest,
+    ) -> ApiResult<PlaceHoldResponse> {
+        if request.ground() == HoldGround::Unspecified {
+            return Err(ApiError::invalid("ground", "must be a ground of GDPR Art. 17(3)"));
+        }
+        bounded("note", &request.note, 0, NOTE_BYTES_MAX)?;
+        let review = request
+            .review_time
+            .ok_or_else(|| ApiError::invalid("review_time", "must be set"))?;
+        let review = wire::time("review_time", review)?;
+        let placed = stored_time(self.context.now());
+        if review.day() < placed.day() || review > placed.after_days(limits::RETENTION_DAYS_MAX) {
+            return Err(ApiError::invalid(
+                "review_time",
+                "must be from today to a hundred years ahead",
+            ));
+        }
+        let tenant = self.context.start_call(tenant_id).await?;
+        let id = HoldId(
+            self.gate
+                .id_for(tenant_id, Collection::HoldText, &request.request_id)
+                .await?,
+        );
+        let (target, mut text) = self.hold_target(tenant_id, request.target).await?;
+        text.note = request.note;
+        let name = RecordName::new(Collection::HoldText, target, id.0);
+        let writes = vec![
+            self.context
+                .records()
+                .put(name, &[tenant], Expected::Any, &text)?,
+        ];
+        let hold = HoldRow {
+            target,
+            ground: u8::try_from(request.ground).unwrap_or_default(),
+            review,
+            placed,
+            is_released: false,
+        };
+        let groups = &self.context.groups;
+        propose(groups, tenant, RightsAction::PlaceHold { id, hold, writes }).await?;
+        let pinned = async {
+            self.context.keys.barrier().await?;
+            pins::extend(groups, tenant, pins::Scope::Hold(id)).await?;
+            let stored = groups
+                .control()
+                .with_view(|view| control::hold(view, &tenant, &id))??;
+            let mut erasures = pins::settle(groups, tenant, target).await?;
+            let mut deferred = Vec::new();
+            for id in &erasures {
+                deferred.extend(Box::pin(defer_waiting(self, tenant_id, *id)).await?);
+            }
+            if !deferred.is_empty() {
+                pins::extend(groups, tenant, pins::Scope::Hold(id)).await?;
+                erasures = pins::settle(groups, tenant, target).await?;
+            }
+            ApiResult::Ok(PlaceHoldResponse {
+                hold: Some(self.hold_view(id, &stored.unwrap_or(hold))?),
+                erasure_ids: erasures.iter().map(ToString::to_string).collect(),
+                deferred_erasure_ids: deferred.iter().map(ToString::to_string).collect(),
+            })
+        };
+        pinned.await.map_err(ApiError::after_the_effect)
+    }
+
+    /// Returns the key of a hold's target, and the hold with the field that names it.
+    async fn hold_target(&self, tenant_id: &TenantId, target: Option<Target>) -> ApiResult<(Kid, Hold)> {
+        let mut hold = Hold::default();
+        let name = match target {
+            Some(Target::Subject(reference)) => {
+                let subject = self.gate.subject(tenant_id, "subject", &reference).await?;
+                let named = self.gate.keys(&subject, Reach::Named)?;
+                if named.in_use.is_empty() && !named.fenced.is_empty() {
+                    return Err(ApiError::precondition(
+                        "ERASED",
+                        "the person is being erased; cancel that erasure first",
+                    ));
+                }
+                let kid = subject.kid()?;
+                if named.in_use.len() > 1 {
+                    // The hold finds the person's other keys as it finds linked visitors.
+                    let batch = WriteRecords {
+                        adoptions: named.in_use[1..].iter().map(|other| (kid, *other)).collect(),
+                        ..WriteRecords::default()
+                    };
+                    propose(&self.context.groups, subject.tenant, RightsAction::Write(batch)).await?;
+                }
+                hold.subject = subject.reference;
+                return Ok((kid, hold));
+            }
+            Some(Target::Conversation(name)) => name.name,
+            None => None,
+        };
+        let name = match name {
+            Some(Name::Id(id)) => ConversationName::Id(ConversationId(id16("conversation.id", &id)?)),
+            Some(Name::ExternalRef(reference)) => {
+                bounded(
+                    "conversation.external_ref",
+                    &reference,
+                    1,
+                    limits::REFERENCE_BYTES_MAX,
+                )?;
+                ConversationName::ExternalRef(reference)
+            }
+            None => {
+                return Err(ApiError::invalid(
+                    "target",
+                    "must name a person or a conversation",
+                ));
+            }
+        };
+        let tenant = self.context.known_tenant(tenant_id).await?;
+        let id = self.conversations.resolve(&tenant, &name).await?;
+        hold.conversation_id = self
+            .conversations
+            .conversation(&tenant, &id, "conversation")
+            .await?
+            .id
+            .to_string();
+        Ok((id.kid(), hold))
+    }
+
+    fn hold_view(&self, id: HoldId, row: &HoldRow) -> ApiResult<Hold> {
+        let text =
+            self.context
+                .records()
+                .get::<Hold>(&RecordName::new(Collection::HoldText, row.target, id.0))?;
+        Ok(Hold {
+            id: id.to_string(),
+            ground: row.ground.into(),
+            review_time: Some(timestamp(row.review)),
+            place_time: Some(timestamp(row.placed)),
+            review_due: row.review <= stored_time(self.context.now()),
+            ..text.map(|text| text.value).unwrap_or_default()
+        })
+    }
+
+    /// Returns the holds that pin one of these keys, from this node's state.
+    pub(crate) fn holds_on(&self, tenant: Kid, kids: &[Kid]) -> ApiResult<Vec<Hold>> {
+        let control = self.context.groups.control();
+        let mut found = Vec::new();
+        for (_, id, row) in control.with_view(|view| control::holds(view, Some(&tenant)))?? {
+            let mut is_pinned = false;
+            for kid in kids {
+                is_pinned |= control.with_view(|view| control::is_pinned_by(view, kid, &id))??;
+            }
+            if is_pinned && !row.is_released {
+                found.push(self.hold_view(id, &row)?);
+            }
+        }
+        Ok(found)
+    }
+
+    /// Releases a hold. Deferred erasures and expiry then continue by themselves.
+    pub async fn release_hold(
+        &self,
+        tenant: &TenantId,
+        request: ReleaseHoldRequest,
+    ) -> ApiResult<ReleaseHoldResponse> {
+        let id = HoldId(id16("hold_id", &request.hold_id)?);
+        let tenant = self.context.start_call(tenant).await?;
+        if !self.finish_release(tenant, id).await? {
+            return Err(ApiError::not_found(
+                "hold_id",
+                "no such hold; it may be released already",
+            ));
+        }
+        Ok(ReleaseHoldResponse {})
+    }
+
+    /// Unpins a hold's keys in batches until it is gone. Returns whether it existed.
+    pub(in crate::subjects) async fn finish_release(&self, tenant: Kid, id: HoldId) -> ApiResult<bool> {
+        let groups = &self.context.groups;
+        let mut existed = false;
+        while groups
+            .control()
+            .with_view(|view| control::hold(view, &tenant, &id))??
+            .is_some()
+        {
+            existed = true;
+            propose(groups, tenant, RightsAction::ReleaseHold(id)).await?;
+            self.context
+                .keys
+                .barrier()
+                .await
+                .map_err(ApiError::after_the_effect)?;
+        }
+        Ok(existed)
+    }
+
+    /// Returns a tenant's holds, ordered by review date.
+    pub async fn list_holds(
+        &self,
+        tenant: &TenantId,
+        _request: ListHoldsRequest,
+    ) -> ApiResult<ListHoldsResponse> {
+        let tenant = self.context.start_call(tenant).await?;
+        let mut rows = self
+            .context
+            .groups
+            .control()
+            .with_view(|view| control::holds(view, Some(&tenant)))??;
+        rows.retain(|(_, _, row)| !row.is_released);
+        rows.sort_unstable_by_key(|(_, id, row)| (row.review, *id));
+        let holds = rows.iter().map(|(_, id, row)| self.hold_view(*id, row));
+        Ok(ListHoldsResponse {
+            holds: holds.collect::<ApiResult<_>>()?,
+        })
+    }
+}

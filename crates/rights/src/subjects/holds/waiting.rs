@@ -1,0 +1,89 @@
+//! Turns a waiting erasure into a deferred one, when a new legal hold covers some of its data.
+
+use eunoe_chat::call::random_id;
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_core::Capability;
+use eunoe_core::control::{CancelErasure, Command, ErasureRow, Reply, RequestErasure};
+use eunoe_proto::record::Job;
+use eunoe_types::{ErasureId, Fault, TenantId, limits};
+
+use crate::cascade::covered;
+use crate::clearance::Cause;
+use crate::subjects::RightsService;
+use crate::subjects::deferred::asked_again;
+use crate::subjects::erasing::Order;
+
+/// Returns the new id, unless the erasure has no hold or cannot be cancelled.
+pub(super) async fn defer_waiting(
+    rights: &RightsService,
+    tenant: &TenantId,
+    id: ErasureId,
+) -> ApiResult<Option<ErasureId>> {
+    let groups = &rights.context.groups;
+    let records = rights.context.records();
+    let is_supported = records.supports(Capability::WaitingErasures).await?;
+    let Some(row) = rights
+        .context
+        .erasure_row(&id)?
+        .filter(|row| is_supported && row.is_waiting())
+    else {
+        return Ok(None);
+    };
+    let ErasureRow {
+        tenant: kid,
+        target,
+        requester,
+        reason,
+        urgent,
+        hold_s,
+        requested: time,
+        ..
+    } = row;
+    let people = match rights.prepare_reinstatement(tenant, &id, &row).await {
+        Err(error) if error.reason == asked_again().reason => return Ok(None),
+        people => people?,
+    };
+    let request = RequestErasure {
+        id: ErasureId(random_id()?),
+        target,
+        tenant: kid,
+        requester,
+        two_people: false,
+        reason,
+        urgent,
+        hold_s,
+        same_name_keys: people
+            .iter()
+            .skip(1)
+            .take(limits::NAME_SLOTS_MAX as usize)
+            .copied()
+            .collect(),
+        nonce: None,
+        time,
+    };
+    // The job comes first, so that no failure drops the request.
+    let encoded = Command::RequestErasure(request.clone()).encode();
+    rights
+        .change_job(kid, target, &|job: &mut Job| job.erasure = encoded.clone().into())
+        .await?;
+    let cancel = Command::CancelErasure(CancelErasure {
+        id,
+        newest_tenant: None,
+        time: groups.clock().date_or_own(),
+    });
+    let reply = groups.propose_control(cancel.encode().into()).await?;
+    if Reply::decode(&reply).map_err(Fault::from)? != Reply::Done {
+        rights
+            .change_job(kid, target, &|job: &mut Job| job.erasure.clear())
+            .await?;
+        return Ok(None);
+    }
+    rights.context.propagate_fences().await?;
+    rights.finish_reinstatement(kid, &people).await?;
+    let id = request.id;
+    let people = covered(groups, &request)?.all();
+    rights
+        .note_erasure(&Order::new(Cause::Request, request), &people)
+        .await?;
+    Ok(Some(id))
+}
