@@ -40,7 +40,7 @@ fi
 # Two pages come from the programs, which are slow to build. They are checked if their inputs have changed.
 programs=()
 if grep -qE '^(Cargo\.|proto/|scripts/docs/|docs/reference/(cli|openapi)\.|crates/(proto|server|types)/)' <<<"$changed" ||
-    grep -qFf <(grep -l '^clap' crates/*/Cargo.toml | grep -vE '/(attack|sim)/' | sed 's/Cargo.toml/src/') <<<"$changed"; then
+    grep -qFf <(grep -l '^clap' crates/*/Cargo.toml | sed 's/Cargo.toml/src/') <<<"$changed"; then
     scripts/build.sh
     programs=("$CARGO_TARGET_DIR/debug")
 fi

@@ -7,6 +7,7 @@ capabilities_of() {
     case "$1" in
         *.md | crates/*/tests/*) return ;;
         crates/* | proto/* | tests/tests/scripted/* | tests/tests/common/* | Cargo.*) ;;
+        tests/sim/src/* | tests/harness/src/*) ;;
         *) return ;;
     esac
     # Match below the crate, because its name can hide the capability: the crate `rights` also has the desk.

@@ -144,7 +144,7 @@ fn is_telemetry(path: &str, line: &str) -> bool {
 
 fn may_read_test_switch(path: &str) -> bool {
     let is_library = path.starts_with("crates/") && path.contains("/src/");
-    !is_library || path.starts_with("crates/harness/") || path == "crates/cluster/src/env.rs"
+    !is_library || path == "crates/cluster/src/env.rs"
 }
 
 fn installs_test_hook(line: &str) -> bool {

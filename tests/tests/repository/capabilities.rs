@@ -15,7 +15,7 @@ fn a_file_selects_the_scripted_tests_of_its_capability() {
         ("tests/tests/scripted/rights/consent.rs", "rights"),
         ("crates/chat/src/gate/resolver.rs", all),
         ("tests/tests/common/desk.rs", all),
-        ("crates/sim/README.md", ""),
+        ("tests/sim/README.md", ""),
         ("tests/tests/black_box/desk/ticket.rs", ""),
     ] {
         assert!(workspace_root().join(file).exists(), "{file} has moved");

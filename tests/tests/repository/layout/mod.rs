@@ -54,7 +54,12 @@ fn crossing_cycles(src: &Path) -> String {
 fn no_import_cycle_crosses_capabilities() {
     let crates = workspace_root().join("crates");
     assert!(!imports::of_crate(&crates.join("core/src/lib.rs")).is_empty());
-    let report = String::from_iter(entries(&crates).map(|path| crossing_cycles(&path.join("src"))));
+    let tools = entries(&workspace_root().join("tests"));
+    let report = String::from_iter(
+        entries(&crates)
+            .chain(tools)
+            .map(|path| crossing_cycles(&path.join("src"))),
+    );
     assert!(report.is_empty(), "{report}");
 }
 
