@@ -45,16 +45,16 @@ test-web: ## Test the example live chat and the console in Chromium
 	@scripts/web/test.sh
 
 sim: ## Simulate clusters, one per seed (SEEDS=2000 FIRST=1)
-	@SEEDS=$(SEEDS) FIRST=$(FIRST) scripts/sim.sh
+	@SEEDS=$(SEEDS) FIRST=$(FIRST) scripts/test/sim.sh
 
 soak: ## Inject faults under load; needs root (EUNOE_SOAK_MINUTES=30 EUNOE_SEED=…)
-	@scripts/soak.sh
+	@scripts/test/soak.sh
 
 soak-disks: ## Repeat the crash, power-loss and disk-fault tests (EUNOE_SOAK_MINUTES=30)
-	@scripts/soak-disks.sh
+	@scripts/test/soak-disks.sh
 
 upgrade: ## Upgrade a cluster under load, node by node, from another release (FROM=tag)
-	@scripts/upgrade.sh $(FROM)
+	@scripts/test/upgrade.sh $(FROM)
 
 compat: ## Check that programs and data of the last release still work
 	@scripts/compat/check.sh
@@ -66,15 +66,15 @@ lint: ## Check formatting, clippy, the protocol, scripts, licences, workflows, a
 	@scripts/lint.sh
 
 bench: ## Run the benchmarks and print a table with ratios (BENCH=scale compares 3, 6 and 9 nodes)
-	@scripts/bench.sh $(BENCH)
+	@scripts/bench/run.sh $(BENCH)
 
 bench-quick: ## Measure the CPU time of a live-chat message in two minutes (BENCH=compare adds the first build)
 	@scripts/bench/quick.sh $(BENCH)
 bench-peers: ## Compare with etcd, PostgreSQL, NATS JetStream and Redis in one run
-	@scripts/bench-peers.sh
+	@scripts/bench/peers.sh
 
 proofs: ## Flip every bit of a receipt, policy and ticket; fuzz audit formats 10 million times
-	@scripts/proofs.sh
+	@scripts/test/proofs.sh
 
 fuzz: ## Fuzz the decoders (FUZZ_SECONDS=60 per target, FUZZ_TARGET=NAME selects one)
-	@scripts/fuzz.sh
+	@scripts/test/fuzz.sh

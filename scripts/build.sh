@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 scripts/setup.sh build
 . scripts/env.sh
-scripts/rocksdb.sh
+scripts/rocksdb/install.sh
 scripts/prune-cache.sh
 # Cargo enables the features of dev-dependencies only if the command selects tests, benchmarks or examples.
 cargo build --locked --workspace --bin eunoed --bin eunoe --examples "$@"

@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 scripts/setup.sh build
 . scripts/env.sh
-scripts/rocksdb.sh
+scripts/rocksdb/install.sh
 base=HEAD
 [ -n "$(git status --porcelain)" ] || base=HEAD~
 changed="$(git diff --name-only --no-renames "${1:-$base}" -- && git ls-files --others --exclude-standard)"

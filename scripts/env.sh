@@ -8,7 +8,7 @@ export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$(realpath "$(dirname "${BASH_SOURC
 EUNOE_ROCKSDB_VERSION="$(sed -n '/^name = "librocksdb-sys"$/{n;s/^version = "\(.*\)"$/\1/p}' \
     "$(dirname "${BASH_SOURCE[0]}")/../Cargo.lock")"
 export ROCKSDB_LIB_DIR="$EUNOE_CACHE/rocksdb-$EUNOE_ROCKSDB_VERSION-$(uname -m)"
-# scripts/rocksdb.sh explains the two kinds of archive.
+# scripts/rocksdb/install.sh explains the two kinds of archive.
 export EUNOE_ROCKSDB="${EUNOE_ROCKSDB:-prebuilt}"
 [ "$EUNOE_ROCKSDB" = source ] || ROCKSDB_LIB_DIR="$ROCKSDB_LIB_DIR-prebuilt"
 export ROCKSDB_STATIC=1

@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 scripts/setup.sh
 . scripts/env.sh
-scripts/rocksdb.sh
+scripts/rocksdb/install.sh
 scripts/prune-cache.sh
 cargo fmt --all --check
 scripts/tools/clippy.sh
@@ -18,8 +18,8 @@ python_tool mypy 1.18.2 mypy
 "$venv/bin/python" -m mypy --strict --cache-dir /dev/null scripts
 python3 -B -m unittest discover -q -s scripts/docs
 python3 -B scripts/docs/links.py
-scripts/alerts.sh
-scripts/chart.sh
+scripts/chart/alerts.sh
+scripts/chart/check.sh
 scripts/sdk/lint.sh
 scripts/web/lint.sh
 scripts/web/verifier.sh --check

@@ -15,7 +15,7 @@ case "$mode" in
 esac
 scripts/setup.sh
 . scripts/env.sh
-scripts/rocksdb.sh
+scripts/rocksdb/install.sh
 scripts/prune-cache.sh
 
 run_tier() {
@@ -56,7 +56,7 @@ run_other_checks() {
     # The generated reference pages must match the code and the programs that the tests built.
     python3 -B scripts/docs/reference.py "$CARGO_TARGET_DIR/debug" --check
     # Check the instruction limits per message.
-    scripts/instructions.sh
+    scripts/bench/instructions.sh
     wait "$dashboard"
 }
 

@@ -8,7 +8,7 @@ SHELL ["/bin/bash", "-euo", "pipefail", "-c"]
 WORKDIR /eunoe
 COPY . .
 ENV CARGO_PROFILE_RELEASE_DEBUG=false EUNOE_ROCKSDB=source
-RUN scripts/setup.sh build && . scripts/env.sh && scripts/rocksdb.sh && \
+RUN scripts/setup.sh build && . scripts/env.sh && scripts/rocksdb/install.sh && \
     cargo build --locked --release -p eunoe-server -p eunoe-cli -p eunoe-kubernetes --bins && \
     strip --strip-debug target/release/eunoed target/release/eunoe target/release/eunoe-kubernetes
 

@@ -1,4 +1,4 @@
-# Checks that the most important alerts fire when they should, and only then. `scripts/alerts.sh` runs this
+# Checks that the most important alerts fire when they should, and only then. `scripts/chart/alerts.sh` runs this
 # file with `promtool test rules`.
 rule_files:
   - eunoe.rules.yml

@@ -5,7 +5,7 @@
 //! `tests/README.md` lists the decoders in each target.
 //!
 //! The first byte of a target's input selects the case, and the rest is the case's input. Two programs run
-//! the targets: this package's tests, on seeds and their mutations, and `scripts/fuzz.sh`, guided by
+//! the targets: this package's tests, on seeds and their mutations, and `scripts/test/fuzz.sh`, guided by
 //! coverage.
 #![forbid(unsafe_code)]
 

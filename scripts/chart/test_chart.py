@@ -1,4 +1,4 @@
-"""Tests what the Helm chart renders and refuses. scripts/chart.sh runs this; it needs no Kubernetes."""
+"""Tests what the Helm chart renders and refuses. scripts/chart/check.sh runs this; it needs no Kubernetes."""
 
 import json
 import tomllib

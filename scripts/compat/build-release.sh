@@ -33,7 +33,7 @@ if [ ! -x "$release/${programs[-1]}" ]; then
         if grep -qxF "version = \"$EUNOE_ROCKSDB_VERSION\"" "$release/source/Cargo.lock"; then
             # The release's own script would compile the same RocksDB. The selection is that of
             # scripts/build.sh, so that the libraries have the same features.
-            scripts/setup.sh build && scripts/rocksdb.sh && cd "$release/source" &&
+            scripts/setup.sh build && scripts/rocksdb/install.sh && cd "$release/source" &&
                 cargo build --locked --workspace "${programs[@]/#/--bin=}" --examples
         else
             "$release/source/scripts/build.sh"

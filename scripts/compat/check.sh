@@ -13,7 +13,7 @@ esac
 cd "$(dirname "$0")/../.."
 scripts/setup.sh
 . scripts/env.sh
-scripts/rocksdb.sh
+scripts/rocksdb/install.sh
 commit="$(cat compat/RELEASE)"
 
 released="$(mktemp -d)"

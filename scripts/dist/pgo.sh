@@ -7,7 +7,7 @@ scripts/setup.sh
 export EUNOE_ROCKSDB=source
 . scripts/env.sh
 . scripts/tools/conda-tool.sh
-scripts/rocksdb.sh
+scripts/rocksdb/install.sh
 compiler() { rustc -vV | sed -n "s/^$1: //p"; }
 host="$(compiler host)"
 # The format of the counts depends on the compiler's version of LLVM.
@@ -34,7 +34,7 @@ printf '#!/usr/bin/env bash\nLD_PRELOAD=%q exec %q "$@"\n' "$counts/exit.so" "$n
 chmod +x "$counts/eunoed"
 cp "$programs/eunoe" "$counts/"
 EUNOE_BENCH_BIN="$counts" EUNOE_BENCH_CONVERSATIONS=5000 EUNOE_BENCH_MESSAGES=0 EUNOE_BENCH_SECONDS=25 \
-    scripts/bench.sh peers training
+    scripts/bench/run.sh peers training
 "$prefix/bin/llvm-profdata" merge -o "$counts/eunoed.profdata" "$counts"/*.profraw
 build_node "-Cprofile-use=$counts/eunoed.profdata"
 cp "$node" "$programs/"

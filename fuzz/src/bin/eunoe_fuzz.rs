@@ -1,4 +1,4 @@
-//! The coverage-guided fuzzer for one target. libFuzzer provides `main`, and `scripts/fuzz.sh` builds and
+//! The coverage-guided fuzzer for one target. libFuzzer provides `main`, and `scripts/test/fuzz.sh` builds and
 //! starts it.
 #![no_main]
 

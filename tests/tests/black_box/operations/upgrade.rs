@@ -12,7 +12,7 @@ use crate::erasure::{
 };
 use crate::load::Load;
 
-/// The variable that names the previous release's `eunoed`, which `scripts/upgrade.sh` builds. If it is
+/// The variable that names the previous release's `eunoed`, which `scripts/test/upgrade.sh` builds. If it is
 /// unset, all nodes run this release and are only restarted.
 const BEFORE: &str = "EUNOE_BEFORE";
 

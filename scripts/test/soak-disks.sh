@@ -3,12 +3,12 @@
 # with a new seed each time. Runs for EUNOE_SOAK_MINUTES (default 30) or until a test fails, and does not
 # interrupt a running test. Prints the seed of a failure; set EUNOE_SEED to repeat its random choices.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 minutes="${EUNOE_SOAK_MINUTES:-30}"
 [[ "$minutes" =~ ^[0-9]+$ ]] || { echo "EUNOE_SOAK_MINUTES must be a whole number of minutes" >&2; exit 2; }
 scripts/setup.sh
 . scripts/env.sh
-scripts/rocksdb.sh
+scripts/rocksdb/install.sh
 scripts/build.sh
 cargo test --locked --workspace --test black_box --no-run
 

@@ -3,7 +3,7 @@
 # each category's share of the samples, then the hottest functions. Needs perf (Debian: linux-perf) and
 # permission to use it. The samples stay in $CARGO_TARGET_DIR/perf.data for `perf report`.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 export EUNOE_ROCKSDB=source
 . scripts/env.sh
 command -v perf >/dev/null || { echo "perf is missing (Debian: linux-perf)" >&2; exit 1; }
@@ -17,7 +17,7 @@ finish() {
     rm -rf "$cluster"
 }
 trap finish EXIT
-EUNOE_BENCH_DIR="$cluster" scripts/bench.sh end_to_end "${@:-calls}" &
+EUNOE_BENCH_DIR="$cluster" scripts/bench/run.sh end_to_end "${@:-calls}" &
 bench=$!
 until pids="$(jq -er '.pids | join(",")' "$cluster/ready.json" 2>/dev/null)"; do
     kill -0 "$bench" 2>/dev/null || { wait "$bench"; exit 1; }

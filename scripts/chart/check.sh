@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks that the Helm chart's table of regions is current, and tests what the chart renders and refuses.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 . scripts/env.sh
 . scripts/tools/python-tool.sh
 python3 -B scripts/chart/regions.py --check

@@ -2,10 +2,10 @@
 # Counts the instructions of each step on the message path, and fails if a step exceeds its limit. Uses the
 # tests' build settings, so that no crate is recompiled.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 scripts/setup.sh
 . scripts/env.sh
-scripts/rocksdb.sh
+scripts/rocksdb/install.sh
 # The harness and its Valgrind runner must have the same version. The runner only starts Valgrind and reads its
 # output, so it is not optimised.
 version="$(sed -n '/^name = "gungraun"$/{n;s/^version = "\(.*\)"$/\1/p}' Cargo.lock)"

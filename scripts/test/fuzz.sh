@@ -3,7 +3,7 @@
 # FUZZ_RUNS limits the executions per target. $EUNOE_CACHE/fuzz keeps the failing inputs, and the corpus from
 # which the next run continues.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 scripts/setup.sh
 . scripts/env.sh
 case "${FUZZ_TARGET:-}" in
@@ -14,11 +14,11 @@ case "${FUZZ_TARGET:-}" in
         ;;
     *)
         features=()
-        scripts/rocksdb.sh
+        scripts/rocksdb/install.sh
         ;;
 esac
 
-RUSTC_WORKSPACE_WRAPPER="$PWD/scripts/fuzz-rustc.sh" \
+RUSTC_WORKSPACE_WRAPPER="$PWD/scripts/test/fuzz-rustc.sh" \
     cargo build --locked -p eunoe-fuzz "${features[@]}" --features libfuzzer --bin eunoe-fuzz
 fuzzer="$CARGO_TARGET_DIR/debug/eunoe-fuzz"
 

@@ -2,11 +2,11 @@
 # Runs the benchmarks in an optimised build. The first argument selects one (such as `end_to_end`), which
 # receives the other arguments. Results are also written as JSON, to one file per set of arguments.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 scripts/setup.sh
 export EUNOE_ROCKSDB=source
 . scripts/env.sh
-scripts/rocksdb.sh
+scripts/rocksdb/install.sh
 # Build and measure this checkout, unless EUNOE_BENCH_BIN names other binaries.
 [ -n "${EUNOE_BENCH_BIN:-}" ] || cargo build --release --locked -p eunoe-server -p eunoe-cli --bins
 export EUNOE_BENCH_PLOTS="${EUNOE_BENCH_PLOTS:-$CARGO_TARGET_DIR/plots}"
@@ -19,5 +19,5 @@ if [ $# -gt 0 ]; then
     shift
     exec cargo bench --locked -p eunoe-benches --features peers --bench "$name" -- "$@"
 fi
-# The comparison with other systems needs their servers: see scripts/bench-peers.sh.
+# The comparison with other systems needs their servers: see scripts/bench/peers.sh.
 exec cargo bench --locked -p eunoe-benches --features peers --bench end_to_end
