@@ -5,6 +5,7 @@
 //! crates do no network or engine I/O of their own, but they read the configuration, open the vault and
 //! manage a few local files.
 
+pub mod doctor;
 pub mod membership;
 pub mod node;
 mod observer;

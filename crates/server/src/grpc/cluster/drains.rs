@@ -1,9 +1,7 @@
 //! Finds why the drain of a node's replicas cannot finish.
 
+use eunoe_node::doctor::{members, tolerance_of};
 use eunoe_proto::cluster::{GetStatusResponse as Status, Group, GroupPhase, Node, NodeState};
-
-use super::checks::members;
-use super::survival::tolerance_of;
 
 /// Sets the obstacle of each node that is being drained.
 pub(super) fn with_obstacles(mut status: Status) -> Status {

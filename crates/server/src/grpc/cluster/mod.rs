@@ -2,15 +2,11 @@
 
 mod addresses;
 mod approval;
-mod authorities;
 mod backup;
-mod checks;
 mod clock;
 mod description;
 mod drains;
 mod members;
-mod quorum_checks;
-mod receipt_checks;
 mod recovery;
 mod replicas;
 mod residency;
@@ -35,6 +31,7 @@ use eunoe_cluster::peer::outcome::{ApprovalRefusal, GroupChange, PeerState};
 use eunoe_core::control::{self, Command, NodeRow, NodeState, Rejection, Reply};
 use eunoe_core::placement::SiteError;
 use eunoe_keyring::Keyring;
+use eunoe_node::doctor;
 use eunoe_node::membership::changes::{self, CHANGE_TIMEOUT};
 use eunoe_node::quarantine::Rollbacks;
 use eunoe_node::replicas::status;
@@ -114,6 +111,17 @@ impl Cluster {
 
     async fn check_quorum(&self) -> ApiResult<()> {
         changes::check_quorum(&self.context.shared).await
+    }
+
+    async fn check(&self) -> ApiResult<proto::CheckClusterResponse> {
+        self.refresh_inventory().await;
+        let status = self.status().await?;
+        let fenced = self.control().with_view(control::oldest_fence)??;
+        let fence_age_ms = fenced.map_or(0, |time| env::now().0.saturating_sub(time.0));
+        Ok(proto::CheckClusterResponse {
+            findings: doctor::findings(&status, &self.context.shared.config, fence_age_ms),
+            outdated: status.outdated,
+        })
     }
 
     async fn status(&self) -> ApiResult<proto::GetStatusResponse> {

@@ -96,14 +96,6 @@ impl Cluster {
     }
 }
 
-/// Returns the tolerance of a group, or with `None` of the current root key. An unknown one tolerates nothing.
-pub(super) fn tolerance_of(status: &proto::GetStatusResponse, group: Option<u32>) -> proto::Tolerance {
-    let mut all = status.survival.iter().flat_map(|it| &it.tolerances);
-    all.find(|it| it.group == group && !it.exported_root)
-        .cloned()
-        .unwrap_or_default()
-}
-
 /// Whether the root might be unrecoverable without a holder: no other node has it in memory, and too few other
 /// holders respond with a share, stored or deferred.
 pub(super) fn needs_share(root: &proto::Root, nodes: &[proto::Node], id: u64) -> bool {

@@ -7,8 +7,7 @@ use eunoe_proto::cluster::{GetStatusResponse as Status, Node, Root};
 use eunoe_rights::accountability::reports::finding::Check;
 use eunoe_types::GroupId;
 
-use super::checks::members;
-use super::survival::tolerance_of;
+use super::{members, tolerance_of};
 
 const SPREAD: &str = "Run nodes in at least three failure domains. With `eunoe cluster set-replicas` and without \
                       `--manual`, votes and replicas then spread by themselves. Otherwise promote a node in another \

@@ -1,15 +1,17 @@
 //! Checks the cluster's status, and states how to fix each problem.
 
+mod authorities;
+mod quorums;
+mod receipts;
+mod replicas;
+
 use std::collections::BTreeSet;
 
-use eunoe_cluster::api_error::ApiResult;
+use eunoe_cluster::config::Config;
 use eunoe_cluster::env;
-use eunoe_core::control;
 use eunoe_proto::accountability::Finding;
-use eunoe_proto::cluster::{CheckClusterResponse, GetStatusResponse as Status, Node, NodeState, Survival};
+use eunoe_proto::cluster::{GetStatusResponse as Status, Node, NodeState, Survival, Tolerance};
 use eunoe_rights::accountability::reports::finding::Check;
-
-use super::{Cluster, authorities, quorum_checks, receipt_checks, replicas};
 
 /// Clock offset from which a node gets a warning.
 const OFFSET_MS: u64 = 5_000;
@@ -21,7 +23,8 @@ const UNPURGED_S: u64 = 86_400;
 const BACKUP_MS: u64 = 2 * 86_400_000;
 const ROLLED_BACK: &str = "Erased people may be readable again. Keep all disks, and follow \"A rolled-back cluster\" in the manual.";
 
-pub(super) fn members(status: &Status) -> impl Iterator<Item = &Node> {
+/// Returns the nodes that are members of the cluster.
+pub fn members(status: &Status) -> impl Iterator<Item = &Node> {
     status
         .nodes
         .iter()
@@ -272,33 +275,32 @@ fn version(status: &Status) -> Vec<Finding> {
     check.or_passed(format!("The cluster version is {}.", status.cluster_version))
 }
 
-impl Cluster {
-    pub(super) async fn check(&self) -> ApiResult<CheckClusterResponse> {
-        self.refresh_inventory().await;
-        let status = self.status().await?;
-        let survival = status.survival.clone().unwrap_or_default();
-        let fenced = self.control().with_view(control::oldest_fence)??;
-        let fence_age_ms = fenced.map_or(0, |time| env::now().0.saturating_sub(time.0));
-        let config = &self.context.shared.config;
-        let findings = [
-            nodes(&status),
-            quorum_checks::groups(&status),
-            replicas::check(&status),
-            disks(&status),
-            quorum_checks::root(&status),
-            vaults(&status, config.development),
-            receipt_checks::check(members(&status), &config.audit, config.development),
-            authorities::check(members(&status)),
-            backups(&status, &survival, env::now().0),
-            clocks(&status),
-            erasures(&status, fence_age_ms),
-            version(&status),
-        ];
-        Ok(CheckClusterResponse {
-            findings: findings.concat(),
-            outdated: status.outdated,
-        })
-    }
+/// Runs every check on a status. `fence_age_ms` is how long the oldest fenced erasure has waited.
+pub fn findings(status: &Status, config: &Config, fence_age_ms: u64) -> Vec<Finding> {
+    let survival = status.survival.clone().unwrap_or_default();
+    let findings = [
+        nodes(status),
+        quorums::groups(status),
+        replicas::check(status),
+        disks(status),
+        quorums::root(status),
+        vaults(status, config.development),
+        receipts::check(members(status), &config.audit, config.development),
+        authorities::check(members(status)),
+        backups(status, &survival, env::now().0),
+        clocks(status),
+        erasures(status, fence_age_ms),
+        version(status),
+    ];
+    findings.concat()
+}
+
+/// Returns the tolerance of a group, or with `None` of the current root key. An unknown one tolerates nothing.
+pub fn tolerance_of(status: &Status, group: Option<u32>) -> Tolerance {
+    let mut all = status.survival.iter().flat_map(|it| &it.tolerances);
+    all.find(|it| it.group == group && !it.exported_root)
+        .cloned()
+        .unwrap_or_default()
 }
 
 #[cfg(test)]
