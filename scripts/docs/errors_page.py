@@ -12,7 +12,7 @@ import markup
 import rust
 from repository import Files
 
-SOURCES = tuple(f"crates/{name}/src/" for name in ("cluster", "chat", "rights", "node", "server"))
+SOURCES = tuple(f"crates/{name}/src/" for name in ("cluster", "chat", "desk", "rights", "node", "server"))
 INTRODUCTION = """\
 # Error reference
 

@@ -10,7 +10,8 @@ capabilities_of() {
         tests/sim/src/* | tests/harness/src/*) ;;
         *) return ;;
     esac
-    # Match below the crate, because its name can hide the capability: the crate `rights` also has the desk.
+    [[ $1 != crates/desk/* ]] || { echo desk; return; }
+    # Match below the crate, because its name can hide the capability: the crate `rights` also has erasures.
     case "/${1#crates/*/}" in
         /tests/tests/common/*) all ;;
         */desk* | */inbox* | */search*) echo desk ;;

@@ -24,6 +24,7 @@ use eunoe_cluster::peer::replica::ReplicaHandler;
 use eunoe_cluster::transparency::cosign;
 use eunoe_core::{CLUSTER_VERSION, control};
 use eunoe_crypto::SecretBytes;
+use eunoe_desk::search_index::Indexer;
 use eunoe_evidence::SignedCheckpoint;
 use eunoe_proto::peer::{
     DescribeReplicasResponse, FindCandidatesRequest, FindCandidatesResponse, FollowRequest, FollowResponse,
@@ -31,7 +32,6 @@ use eunoe_proto::peer::{
     UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::{GroupHandle, ProposeError, Turn};
-use eunoe_rights::search_index::Indexer;
 use eunoe_types::{BootId, ConversationId, Fault, GroupId, NodeId};
 use eunoe_vault::Slot;
 use futures::stream::{self, BoxStream, StreamExt as _};

@@ -13,11 +13,12 @@ use eunoe_chat::retention_rules::RetentionService;
 use eunoe_chat::services::{ChatServices, ServiceState};
 use eunoe_chat::usage::UsageService;
 use eunoe_cluster::context::NodeContext;
+use eunoe_desk::DeskService;
+use eunoe_desk::search_index::Indexer;
+use eunoe_desk::services::DeskServices;
 use eunoe_rights::accountability::AccountabilityService;
-use eunoe_rights::desk::DeskService;
 use eunoe_rights::erasure::ErasureService;
 use eunoe_rights::requests::RequestService;
-use eunoe_rights::search_index::Indexer;
 use eunoe_rights::services::RightsServices;
 use eunoe_rights::subjects::RightsService;
 
@@ -51,9 +52,11 @@ impl Services {
     /// Creates the services and, except on a recovery holder, starts their background tasks.
     pub(crate) fn start(shared: &NodeContext, context: Arc<CallContext>, state: ServiceState) -> Self {
         let chat = ChatServices::new(context, state, &shared.config.limits);
-        let rights = RightsServices::new(&chat, &shared.config.limits);
+        let desk = DeskServices::new(&chat, &shared.config.limits);
+        let rights = RightsServices::new(&chat, &desk);
         if !shared.config.recovery {
             rights.start_tasks(shared);
+            desk.start_tasks(shared);
             chat.start_tasks(shared);
         }
         Self {
@@ -62,11 +65,11 @@ impl Services {
             usage: chat.usage,
             chat: chat.chat,
             rights: rights.rights,
-            desk: rights.desk,
+            desk: desk.desk,
             erasure: rights.erasure,
             requests: rights.requests,
             accountability: rights.accountability,
-            indexer: rights.indexer,
+            indexer: desk.indexer,
             ledger: chat.ledger,
         }
     }

@@ -4,26 +4,20 @@ use std::sync::Arc;
 
 use eunoe_chat::connect;
 use eunoe_chat::services::ChatServices;
-use eunoe_cluster::config::Limits;
 use eunoe_cluster::context::NodeContext;
+use eunoe_desk::services::DeskServices;
 
 use crate::accountability::AccountabilityService;
 use crate::cascade::ErasureCascade;
-use crate::desk::{DeskService, index};
 use crate::erasure::ErasureService;
 use crate::notifier::Notifier;
 use crate::requests::RequestService;
-use crate::search_index::{Indexer, build};
 use crate::subjects::{RightsService, jobs};
 
 /// The services that depend on the rights of data subjects.
 pub struct RightsServices {
     /// Policies, consent, the rights of data subjects, cases and legal holds.
     pub rights: Arc<RightsService>,
-    /// The support desk.
-    pub desk: Arc<DeskService>,
-    /// The search index.
-    pub indexer: Arc<Indexer>,
     /// Erasures.
     pub erasure: Arc<ErasureService>,
     /// Finding a person, and acting on their request.
@@ -34,41 +28,33 @@ pub struct RightsServices {
 
 impl RightsServices {
     /// Creates the services, without starting their tasks.
-    pub fn new(handles: &ChatServices, limits: &Limits) -> Self {
+    pub fn new(handles: &ChatServices, desk: &DeskServices) -> Self {
         let ChatServices {
             context,
             gate,
             cipher,
             conversations,
             ledger,
-            tails,
+            tails: _,
             transfers,
             retention,
             usage: _,
             chat,
         } = handles;
+        let DeskServices { desk, indexer } = desk;
         let notifier = connect!(Notifier[context, gate, conversations]);
         let cascade = connect!(ErasureCascade[context]);
         let rights = connect!(RightsService[
             context, gate, cipher, conversations, ledger, transfers, retention, notifier, cascade, chat
         ]);
-        let indexer = connect!(Indexer[context, gate, cipher] {
-            bytes_max: limits.search_index_bytes,
-            wanted: Arc::default(),
-        });
-        let desk = connect!(DeskService[context, gate, cipher, conversations, ledger, tails, chat, indexer] {
-            polls: Default::default(),
-            suspended: Default::default(),
-        });
         let erasure = connect!(ErasureService[context, gate, conversations, ledger, notifier, rights]);
-        let requests = connect!(RequestService[context, gate, cipher, ledger, rights, desk, erasure]);
+        let requests =
+            connect!(RequestService[context, gate, cipher, ledger, rights, desk, indexer, erasure]);
         let accountability = connect!(AccountabilityService[
             context, gate, ledger, retention, notifier, rights
         ]);
         Self {
             rights,
-            desk,
-            indexer,
             erasure,
             requests,
             accountability,
@@ -78,7 +64,5 @@ impl RightsServices {
     /// Starts the background tasks. They do not keep the services alive.
     pub fn start_tasks(&self, shared: &NodeContext) {
         shared.spawn(jobs::run(&self.rights));
-        shared.spawn(index::run(&self.desk));
-        shared.spawn(build::run(&self.indexer));
     }
 }

@@ -8,7 +8,7 @@ use eunoe_tests::workspace_root;
 fn a_file_selects_the_scripted_tests_of_its_capability() {
     let all = "accountability chat desk erasure faults rights";
     for (file, expected) in [
-        ("crates/rights/src/desk/title.rs", "desk"),
+        ("crates/desk/src/title.rs", "desk"),
         ("crates/rights/src/erasure/request.rs", "erasure rights"),
         ("crates/server/src/grpc/accountability.rs", "accountability"),
         ("proto/eunoe/rights/v1/case.proto", "rights"),

@@ -18,7 +18,12 @@ fn repository_follows_the_source_rules() {
 /// A node may not store a group, so a service that used a replica would miss that group's data.
 #[test]
 fn no_service_uses_a_replica_of_a_data_group() {
-    let services = ["crates/chat/", "crates/rights/", "crates/cluster/src/rekey/"];
+    let services = [
+        "crates/chat/",
+        "crates/desk/",
+        "crates/rights/",
+        "crates/cluster/src/rekey/",
+    ];
     let is_service = |path: &str| services.iter().any(|directory| path.starts_with(directory));
     let uses_replica = |text: &str| {
         [
@@ -39,7 +44,7 @@ fn no_service_uses_a_replica_of_a_data_group() {
         Vec::from_iter(found.map(|source| source.path)),
         [
             "crates/chat/src/messaging/tail/presence.rs",
-            "crates/rights/src/search_index/mod.rs"
+            "crates/desk/src/search_index/mod.rs"
         ]
     );
 }

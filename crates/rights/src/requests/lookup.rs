@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use eunoe_chat::attribute_ids::identifying_ids;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::call::rows::Rows;
 use eunoe_chat::gate::permitted::Permitted;
@@ -16,14 +17,13 @@ use eunoe_core::Capability;
 use eunoe_core::control::{self, Stage};
 use eunoe_core::data::RecordOf;
 use eunoe_core::record::{Collection, RecordName, StoredRecord};
+use eunoe_desk::search_index::{Question, Sought};
 use eunoe_keyring::as_scan;
 use eunoe_proto::rights::{Attribute, FindSubjectsRequest, FindSubjectsResponse, FoundSubject};
 use eunoe_search::{Address, Owners};
 use eunoe_types::{Fault, Kid, TenantId, VirtualShard, limits};
 
 use super::RequestService;
-use crate::search_index::{Question, Sought};
-use crate::subjects::attributes::identifying_ids;
 
 /// Maximum bytes of a query.
 const QUERY_BYTES_MAX: usize = 256;
@@ -65,7 +65,7 @@ impl RequestService {
         let mut lookup = Lookup {
             address: Address::parse(&query),
             question: Question {
-                indexer: Arc::clone(&self.desk.indexer),
+                indexer: Arc::clone(&self.indexer),
                 tenant,
                 sought: if request.in_messages {
                     Sought::Address(query)

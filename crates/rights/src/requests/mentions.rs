@@ -14,13 +14,13 @@ use eunoe_core::Capability;
 use eunoe_core::data::{
     self, ChangesAfter, IndexStatus, MessagesFrom, ParticipantKind, Profile, ReadLimit, Start, Viewer,
 };
+use eunoe_desk::activities::{Activities, Blocks};
+use eunoe_desk::search_index::texts::{any_in_message, of_details};
 use eunoe_search::{Address, BLOCK_MESSAGES};
 use eunoe_types::{ConversationId, Seq, TimeMs, VirtualShard, limits};
 
 use super::RequestService;
 use super::lookup::{BUDGET, Lookup, PEOPLE};
-use crate::desk::activities::{Activities, Blocks};
-use crate::search_index::texts::{any_in_message, of_details};
 
 /// The cost of each batch, for the keys and rows of its conversation. A message costs 1.
 const BATCH_COST: u64 = 10;

@@ -13,8 +13,9 @@ use eunoe_chat::call::CallContext;
 use eunoe_chat::cipher::Cipher;
 use eunoe_chat::gate::PolicyGate;
 use eunoe_chat::ledger::AccessLedger;
+use eunoe_desk::DeskService;
+use eunoe_desk::search_index::Indexer;
 
-use crate::desk::DeskService;
 use crate::erasure::ErasureService;
 use crate::subjects::RightsService;
 
@@ -26,5 +27,6 @@ pub struct RequestService {
     pub(crate) ledger: Arc<AccessLedger>,
     pub(crate) rights: Arc<RightsService>,
     pub(crate) desk: Arc<DeskService>,
+    pub(crate) indexer: Arc<Indexer>,
     pub(crate) erasure: Arc<ErasureService>,
 }

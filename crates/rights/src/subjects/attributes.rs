@@ -3,6 +3,7 @@
 
 use std::cmp::Reverse;
 
+use eunoe_chat::attribute_ids::attribute_id;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::gate::permit::{self, Involvement};
@@ -30,19 +31,6 @@ use super::minimise::{is_form_text, minimise};
 
 /// Maximum attributes per call.
 const ATTRIBUTES_MAX: usize = 32;
-
-/// Returns the id of an attribute's record. With an empty name, it is the prefix of all ids of the purpose.
-pub(crate) fn attribute_id(purpose: &str, name: &str) -> Vec<u8> {
-    [purpose.as_bytes(), &[0], name.as_bytes()].concat()
-}
-
-/// Returns the ids of the attributes that a lookup compares.
-pub(crate) fn identifying_ids(rules: &permit::Rules) -> Vec<Vec<u8>> {
-    let purposes = rules.settings.policy.iter().flat_map(|policy| &policy.purposes);
-    purposes
-        .flat_map(|it| it.identifying.iter().map(|name| attribute_id(&it.name, name)))
-        .collect()
-}
 
 /// Checks the number of attributes in a call.
 pub(crate) fn check_count(count: usize) -> ApiResult<()> {

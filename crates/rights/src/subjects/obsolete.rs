@@ -1,5 +1,6 @@
 //! Deletes the records of purposes that have ended, in every collection that [declares](super::inventory) one.
 
+use eunoe_chat::attribute_ids::identifying_ids;
 use eunoe_chat::gate::permit;
 use eunoe_chat::gate::permit::Rules;
 use eunoe_chat::gate::permitted::Permitted;
@@ -13,7 +14,7 @@ use eunoe_proto::record::Status;
 use eunoe_proto::rights::{AutomatedDecision, Cleanup};
 use eunoe_types::{Kid, limits};
 
-use super::attributes::{identifying_ids, loss_of};
+use super::attributes::loss_of;
 use super::inventory::{self, End, NamedBy, Owner, Purpose};
 
 /// The records of one person, or of one of their conversations.

@@ -6,12 +6,12 @@ use eunoe_chat::messaging::{Caller, ChatService, ConversationName, Reader};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::env;
 use eunoe_cluster::health::Faults;
+use eunoe_desk::entry::InboxEntry;
+use eunoe_desk::search::Hit;
+use eunoe_desk::watch::InboxChanges;
+use eunoe_desk::{DeskService, changes};
 use eunoe_proto::desk as proto;
 use eunoe_proto::desk::desk_service_server;
-use eunoe_rights::desk::entry::InboxEntry;
-use eunoe_rights::desk::search::Hit;
-use eunoe_rights::desk::watch::InboxChanges;
-use eunoe_rights::desk::{DeskService, changes};
 use eunoe_types::{ConversationId, Seq, TenantId};
 use futures::StreamExt as _;
 

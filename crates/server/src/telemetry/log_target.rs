@@ -8,10 +8,17 @@ use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
 /// The crates that log as `eunoe_node`.
-const NODE_CRATES: [&str; 4] = ["eunoe_cluster", "eunoe_chat", "eunoe_rights", "eunoe_node"];
+const NODE_CRATES: [&str; 5] = [
+    "eunoe_cluster",
+    "eunoe_chat",
+    "eunoe_desk",
+    "eunoe_rights",
+    "eunoe_node",
+];
 
 /// Modules of those crates that log under another name, as do their submodules. The first match counts.
-const RELEASED_NAMES: [(&str, &str); 6] = [
+const RELEASED_NAMES: [(&str, &str); 7] = [
+    ("index", "desk::index"),
     ("rekey::driver", "erasure::rekey"),
     ("rekey", "erasure"),
     ("signing", "custody"),
@@ -57,5 +64,26 @@ where
         // Within a value, the quotation marks would be escaped.
         let member = |value: &str| format!(r#""target":"{value}""#);
         writer.write_str(&line.replace(&member(module), &member(&target)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_module_that_moved_logs_under_its_released_name() {
+        for (module, released) in [
+            ("eunoe_cluster::rekey::driver", "eunoe_node::erasure::rekey"),
+            ("eunoe_desk::index", "eunoe_node::desk::index"),
+            (
+                "eunoe_desk::search_index::build",
+                "eunoe_node::search_index::build",
+            ),
+            ("eunoe_rights::subjects::expiry", "eunoe_node::rights::expiry"),
+            ("eunoe_rights::subjects::jobs", "eunoe_node::rights::jobs"),
+        ] {
+            assert_eq!(node_target(module).as_deref(), Some(released));
+        }
     }
 }

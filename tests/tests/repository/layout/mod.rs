@@ -10,7 +10,7 @@ use eunoe_tests::workspace_root;
 use petgraph::algo::tarjan_scc;
 use petgraph::graphmap::DiGraphMap;
 
-const NODE_CRATES: [&str; 4] = ["cluster", "chat", "rights", "node"];
+const NODE_CRATES: [&str; 5] = ["cluster", "chat", "desk", "rights", "node"];
 
 fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     let entries = fs::read_dir(directory).unwrap_or_else(|error| panic!("{}: {error}", directory.display()));

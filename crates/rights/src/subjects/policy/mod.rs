@@ -5,6 +5,6 @@ mod floors;
 mod former;
 mod replay;
 mod restore;
-pub(crate) mod stale;
+pub(super) mod stale;
 mod store;
 mod validate;

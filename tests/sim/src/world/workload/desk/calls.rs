@@ -6,9 +6,9 @@ use eunoe_chat::messaging::{
 };
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{ChildKind, Parent, ParticipantKind};
+use eunoe_desk::changes::Target;
 use eunoe_node::services::Services;
 use eunoe_proto::desk::{InboxFilter, ListInboxRequest, SearchMessagesRequest, UpdateConversationRequest};
-use eunoe_rights::desk::changes::Target;
 use eunoe_rights::erasure::request::{ErasureRequest, ErasureTarget};
 use eunoe_types::{ConversationId, Role, Seq, TenantId, TimeMs};
 

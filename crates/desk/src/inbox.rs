@@ -14,7 +14,7 @@ use super::activities::Activities;
 use super::entry::{Inbox, InboxEntry};
 
 /// Maximum entries or hits per page.
-pub(super) const PAGE_MAX: usize = 200;
+pub(crate) const PAGE_MAX: usize = 200;
 /// Maximum conversations that one call examines.
 const SCAN_MAX: usize = 4_000;
 
@@ -32,16 +32,16 @@ pub struct InboxPage {
 }
 
 /// A place in the order of activity, and a sequence number if it is that of a message.
-pub(super) type Place = (TimeMs, ConversationId, u64);
+pub(crate) type Place = (TimeMs, ConversationId, u64);
 
-pub(super) fn encode_place((time, id, seq): Place) -> String {
+pub(crate) fn encode_place((time, id, seq): Place) -> String {
     encode_cursor(
         0,
         &[&time.0.to_be_bytes()[..], &id.0, &seq.to_be_bytes()].concat(),
     )
 }
 
-pub(super) fn decode_place(token: &str) -> ApiResult<Option<Place>> {
+pub(crate) fn decode_place(token: &str) -> ApiResult<Option<Place>> {
     let bytes = decode_cursor(token, |list, _| list == 0)?.1;
     let place = bytes.split_first_chunk().and_then(|(time, rest)| {
         let (id, seq) = rest.split_first_chunk()?;
@@ -60,7 +60,7 @@ pub(super) fn decode_place(token: &str) -> ApiResult<Option<Place>> {
 impl DeskService {
     /// Returns the tenant's key, if the tenant is not erased and may process data for a purpose. An empty purpose
     /// stands for any.
-    pub(super) async fn desk_tenant(&self, tenant: &TenantId, purpose: &str) -> ApiResult<Kid> {
+    pub(crate) async fn desk_tenant(&self, tenant: &TenantId, purpose: &str) -> ApiResult<Kid> {
         let kid = self.context.known_tenant(tenant).await?.key().kid();
         let rules = self.gate.rules(kid)?;
         if self.context.keys.is_fenced(&kid) {

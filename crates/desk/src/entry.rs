@@ -54,15 +54,15 @@ pub struct Preview {
 }
 
 /// One caller's inbox.
-pub(super) struct Inbox {
-    pub(super) tenant_id: TenantId,
-    pub(super) caller: Caller,
-    pub(super) reader: Reader,
-    pub(super) filter: InboxFilter,
+pub(crate) struct Inbox {
+    pub(crate) tenant_id: TenantId,
+    pub(crate) caller: Caller,
+    pub(crate) reader: Reader,
+    pub(crate) filter: InboxFilter,
 }
 
 impl Inbox {
-    pub(super) fn new(tenant: &TenantId, caller: &Caller, filter: Option<InboxFilter>) -> ApiResult<Self> {
+    pub(crate) fn new(tenant: &TenantId, caller: &Caller, filter: Option<InboxFilter>) -> ApiResult<Self> {
         let reader = caller.reader()?;
         let filter = filter.unwrap_or_default();
         bounded(
@@ -117,7 +117,7 @@ fn matches_state(wanted: State, state: ConversationState) -> bool {
 impl DeskService {
     /// Permits reading a conversation of a tenant for a purpose, or for any if that is empty. `None` if the reader
     /// may not read it, or it is erased.
-    pub(super) async fn admitted(
+    pub(crate) async fn admitted(
         &self,
         tenant: &Tenant,
         reader: &Reader,
@@ -131,7 +131,7 @@ impl DeskService {
     }
 
     /// Returns a conversation of a tenant, unless it is erased.
-    pub(super) async fn in_use(
+    pub(crate) async fn in_use(
         &self,
         tenant: &Tenant,
         id: &ConversationId,
@@ -151,7 +151,7 @@ impl DeskService {
     }
 
     /// Returns a conversation's entry. Pass the barriers first.
-    pub(super) async fn inbox_entry(
+    pub(crate) async fn inbox_entry(
         &self,
         inbox: &Inbox,
         id: &ConversationId,
@@ -218,7 +218,7 @@ impl DeskService {
     }
 
     /// Whether a query may name a person. Its result would reveal the conversations of one who is restricted.
-    pub(super) fn may_look_up(&self, tenant: Kid, person: Kid, purpose: &str) -> ApiResult<bool> {
+    pub(crate) fn may_look_up(&self, tenant: Kid, person: Kid, purpose: &str) -> ApiResult<bool> {
         is_permitted(self.gate.permit(
             &*self.gate.rules(tenant)?,
             Some(person),
@@ -228,7 +228,7 @@ impl DeskService {
     }
 
     /// Adds the preview, and the number of messages that a participant, or else any agent, has not read.
-    pub(super) async fn add_latest(
+    pub(crate) async fn add_latest(
         &self,
         entry: &mut InboxEntry,
         read: &PermittedRead,

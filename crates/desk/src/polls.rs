@@ -19,7 +19,7 @@ pub(crate) struct Polls(Mutex<BTreeMap<GroupId, Arc<Poll>>>);
 impl Polls {
     /// Returns the number of a group's last change as of at most `age_max` ago. `None` if the poll is slow, and for a
     /// local group, where a query costs no more than this.
-    pub(super) async fn last_change(
+    pub(crate) async fn last_change(
         &self,
         group: DataGroup<'_>,
         age_max: Duration,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_chat::attribute_ids::identifying_ids;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::node_error::NodeError;
 use eunoe_keyring::as_scan;
@@ -12,7 +13,6 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::answer::follow;
 use super::{Indexer, Replica};
-use crate::subjects::attributes::identifying_ids;
 
 /// The time between rounds that no search has asked for. A conversation is read once for all its messages in between.
 const INTERVAL: Duration = Duration::from_secs(60);

@@ -44,7 +44,7 @@ pub(crate) fn run(desk: &Arc<DeskService>) -> impl Future<Output = Result<(), No
 
 /// Returns the data groups in the order of their ids, and extends the numbers of their last changes to them. A child
 /// continues the numbers of its parent.
-pub(super) fn by_id<'a>(groups: &'a Groups, changes: &mut Vec<u64>) -> Vec<DataGroup<'a>> {
+pub(crate) fn by_id<'a>(groups: &'a Groups, changes: &mut Vec<u64>) -> Vec<DataGroup<'a>> {
     let map = groups.shards();
     extend(&map, changes);
     let ranges = (1..=map.count()).filter_map(|id| map.shards(GroupId(id)));
@@ -52,7 +52,7 @@ pub(super) fn by_id<'a>(groups: &'a Groups, changes: &mut Vec<u64>) -> Vec<DataG
 }
 
 /// Gives each group that was split off since `changes` were read the number of its parent.
-pub(super) fn extend(map: &ShardMap, changes: &mut Vec<u64>) {
+pub(crate) fn extend(map: &ShardMap, changes: &mut Vec<u64>) {
     let next = |changes: &[u64]| map.parent(GroupId(u32::try_from(changes.len() + 1).ok()?));
     while let Some(parent) = next(changes) {
         changes.push(changes[parent.0 as usize - 1]);
@@ -62,7 +62,7 @@ pub(super) fn extend(map: &ShardMap, changes: &mut Vec<u64>) {
 impl DeskService {
     /// Passes all barriers, and returns the number of each data group's last change, in the order of their ids. The index
     /// is then complete.
-    pub(crate) async fn indexed(&self) -> ApiResult<Vec<u64>> {
+    pub async fn indexed(&self) -> ApiResult<Vec<u64>> {
         self.context.barrier_of_all().await?;
         if let Some(changes) = self.last_changes().await? {
             return Ok(changes);

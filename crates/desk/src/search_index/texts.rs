@@ -21,7 +21,7 @@ pub(crate) fn texts(message: &MessageView) -> impl Iterator<Item = &str> {
 }
 
 /// Calls `found` with each text of a message in which an address is sought, until it returns true.
-pub(crate) fn any_in_message(message: &MessageView, mut found: impl FnMut(&str) -> bool) -> bool {
+pub fn any_in_message(message: &MessageView, mut found: impl FnMut(&str) -> bool) -> bool {
     message.parts.iter().any(|part| match &part.content {
         MaybeErased::Ok(content) if content.value().is_some_and(is_scanned) => match content {
             PartContent::Text(text) | PartContent::Attachment { name: text, .. } => found(text),
@@ -33,7 +33,7 @@ pub(crate) fn any_in_message(message: &MessageView, mut found: impl FnMut(&str) 
 }
 
 /// Returns the other texts of a conversation in which an address is sought.
-pub(crate) fn of_details<'a>(naming: &'a Naming, details: &'a Details) -> impl Iterator<Item = &'a str> {
+pub fn of_details<'a>(naming: &'a Naming, details: &'a Details) -> impl Iterator<Item = &'a str> {
     let Details {
         labels,
         fields,

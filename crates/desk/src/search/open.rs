@@ -11,8 +11,8 @@ use eunoe_core::data::{ChangesAfter, ConversationIdsOf, SearchStart, Viewer};
 use eunoe_types::{ConversationId, ErrorCode, Kid, limits};
 
 use super::{AHEAD, Progress, ROUND_TRIP_COST, Search, Wide};
-use crate::desk::activities::Activities;
-use crate::desk::index;
+use crate::activities::Activities;
+use crate::index;
 use crate::search_index::{Question, Sought};
 
 /// Maximum conversations that get a cursor in one call.

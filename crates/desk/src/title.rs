@@ -10,11 +10,11 @@ use super::DeskService;
 use super::changes::done;
 
 /// The refusal of a change that loses a title.
-pub(super) const HELD: &str = "a legal hold keeps the conversation's title";
+pub(crate) const HELD: &str = "a legal hold keeps the conversation's title";
 
 impl DeskService {
     /// Stores `stored` in place of the first title, unless that is `wanted` already.
-    pub(super) async fn replace_first_title(
+    pub(crate) async fn replace_first_title(
         &self,
         cached: &CachedConversation,
         wanted: &str,

@@ -34,7 +34,7 @@ use super::{DeskService, title};
 /// Maximum labels, and maximum fields.
 const ITEMS_MAX: usize = 32;
 /// Maximum bytes of a label or of a field's name.
-pub(super) const NAME_BYTES_MAX: usize = 64;
+pub(crate) const NAME_BYTES_MAX: usize = 64;
 /// Maximum bytes of a field's value.
 const VALUE_BYTES_MAX: usize = 1_024;
 

@@ -21,7 +21,7 @@ use eunoe_proto::record::{ChangeKind, Unused};
 use eunoe_types::{ConversationId, Kid, TenantId, TimeMs, limits};
 
 use super::DeskService;
-use crate::subjects::policy::stale;
+use crate::stale_details;
 
 /// How long before its expiry a conversation can no longer be reopened, so that the two never race.
 const REOPEN_MARGIN_MS: u64 = 60_000;
@@ -38,7 +38,7 @@ pub struct Target<'a> {
 }
 
 /// Converts the reply to an action.
-pub(super) fn done(reply: &Reply) -> ApiResult<()> {
+pub(crate) fn done(reply: &Reply) -> ApiResult<()> {
     (*reply == Reply::Done)
         .then_some(())
         .ok_or_else(|| reply_error(reply))
@@ -47,7 +47,7 @@ pub(super) fn done(reply: &Reply) -> ApiResult<()> {
 impl DeskService {
     /// Starts a change of a conversation that is not erased, and whose purpose is permitted unless the change
     /// only limits access.
-    pub(super) async fn changeable(
+    pub(crate) async fn changeable(
         &self,
         Target {
             tenant,
@@ -67,7 +67,7 @@ impl DeskService {
         Ok(cached)
     }
 
-    pub(super) async fn apply_action(&self, id: &ConversationId, action: DeskAction<'_>) -> ApiResult<()> {
+    pub(crate) async fn apply_action(&self, id: &ConversationId, action: DeskAction<'_>) -> ApiResult<()> {
         let reply = self
             .chat
             .execute(id, data::encode_operation(&Operation::Desk(*id, action)))
@@ -90,7 +90,7 @@ impl DeskService {
             let group = self.context.groups.of(id);
             self.context.barrier_of(group).await?;
             if self.gate.awaits_confirmation(cached.tenant())? {
-                Box::pin(stale::remove_details(&self.chat, self.chat.journal(cached))).await?;
+                Box::pin(stale_details::remove(&self.chat, self.chat.journal(cached))).await?;
             }
             let version = group.ask(data::DeskOf(*id)).await?.version;
             self.apply_action(id, DeskAction::AtVersion(version, Box::new(action.clone())))
@@ -296,7 +296,7 @@ impl DeskService {
     }
 
     /// Returns the number and key of a current or former participant.
-    pub(super) async fn participant_named(
+    pub(crate) async fn participant_named(
         &self,
         tenant: &TenantId,
         id: &ConversationId,

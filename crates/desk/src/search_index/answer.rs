@@ -1,5 +1,6 @@
 //! Finds the candidates of a search in one of this node's replicas.
 
+use eunoe_chat::attribute_ids::identifying_ids;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{ActivityBefore, Query as _};
 use eunoe_proto::peer::{FindCandidatesRequest, FindCandidatesResponse};
@@ -11,7 +12,6 @@ use eunoe_types::{Kid, VirtualShard, limits};
 use tokio::task::yield_now;
 
 use super::{Indexer, Replica, Sought, at, decode, encode, person};
-use crate::subjects::attributes::identifying_ids;
 
 /// The steps with which a search reads a group's changes. If more remain, it scans.
 const FOLLOW_STEPS_MAX: usize = 64;

@@ -52,7 +52,7 @@ pub struct InboxChanges {
 
 /// What a watcher has seen. The numbers are the same on every node.
 #[derive(Clone, PartialEq, Eq)]
-pub(super) struct Position {
+pub(crate) struct Position {
     incarnation: Incarnation,
     /// The number of the tenant's erasures.
     erasures: u64,
@@ -63,7 +63,7 @@ pub(super) struct Position {
 }
 
 impl Position {
-    pub(super) fn encode(&self) -> String {
+    pub(crate) fn encode(&self) -> String {
         let mut e = Encoder::new();
         e.u8(1)
             .varint(self.incarnation.0.into())
@@ -132,7 +132,7 @@ fn check_heads_only(inbox: &Inbox) -> ApiResult<()> {
 }
 
 impl DeskService {
-    pub(super) fn watch_position(&self, tenant: Kid, changes: Vec<u64>) -> ApiResult<Position> {
+    pub(crate) fn watch_position(&self, tenant: Kid, changes: Vec<u64>) -> ApiResult<Position> {
         let (newest, rule_change) = self.context.groups.control().with_view(|view| {
             Ok::<_, Fault>((
                 control::erasures_of(view, &tenant, None, 1)?,

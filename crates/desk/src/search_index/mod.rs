@@ -4,7 +4,7 @@
 mod answer;
 pub(crate) mod build;
 mod contents;
-pub(crate) mod texts;
+pub mod texts;
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use eunoe_search::{Candidate, Position};
 use eunoe_types::{ConversationId, GroupId, Kid, TimeMs};
 use tokio::sync::Notify;
 
-pub(crate) use eunoe_proto::peer::find_candidates_request::Sought;
+pub use eunoe_proto::peer::find_candidates_request::Sought;
 
 /// Builds the search index, and names the conversations and people that may match a search.
 pub struct Indexer {
@@ -38,10 +38,13 @@ pub struct Indexer {
 
 /// What a search of one tenant asks the index.
 #[derive(Clone)]
-pub(crate) struct Question {
-    pub(crate) indexer: Arc<Indexer>,
-    pub(crate) tenant: Kid,
-    pub(crate) sought: Sought,
+pub struct Question {
+    /// This node's index.
+    pub indexer: Arc<Indexer>,
+    /// The tenant's key.
+    pub tenant: Kid,
+    /// What the caller looks for.
+    pub sought: Sought,
 }
 
 /// Some shards in one of this node's replicas, which has passed a barrier.
@@ -111,7 +114,7 @@ impl Question {
     }
 
     /// Returns the next people of a group who may match, and the first key that was not examined.
-    pub(crate) async fn people(
+    pub async fn people(
         &self,
         group: DataGroup<'_>,
         from: Kid,

@@ -1,16 +1,4 @@
-//! What a support desk needs: an inbox, assignment, labels, read markers and search (docs/design/desk.md).
-
-pub(crate) mod activities;
-pub mod changes;
-mod details;
-pub mod entry;
-pub mod inbox;
-pub(crate) mod index;
-mod polls;
-pub mod search;
-mod summaries;
-mod title;
-pub mod watch;
+//! The desk's service. The other modules add its calls.
 
 use std::sync::Arc;
 
@@ -22,6 +10,8 @@ use eunoe_chat::ledger::AccessLedger;
 use eunoe_chat::messaging::ChatService;
 use eunoe_chat::storage::cache::ConversationCache;
 
+use crate::polls::Polls;
+use crate::search::SuspendedScans;
 use crate::search_index::Indexer;
 
 /// The calls of a support desk: inbox, assignment, labels, read markers and search.
@@ -34,6 +24,6 @@ pub struct DeskService {
     pub(crate) tails: Arc<CallLimiter>,
     pub(crate) chat: Arc<ChatService>,
     pub(crate) indexer: Arc<Indexer>,
-    pub(crate) polls: polls::Polls,
-    pub(crate) suspended: search::SuspendedScans,
+    pub(crate) polls: Polls,
+    pub(crate) suspended: SuspendedScans,
 }

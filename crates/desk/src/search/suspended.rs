@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 use super::{Progress, Search, Wide};
-use crate::desk::inbox::Place;
+use crate::inbox::Place;
 
 /// How long a scan can be continued. What changes meanwhile is scanned again.
 const KEPT: Duration = Duration::from_secs(30);

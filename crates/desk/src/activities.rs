@@ -19,16 +19,16 @@ const CANDIDATES: usize = 256;
 
 /// Whether each of a conversation's first blocks of messages may have a match. All later ones may.
 #[derive(Default)]
-pub(crate) struct Blocks(Vec<bool>);
+pub struct Blocks(Vec<bool>);
 
 impl Blocks {
     /// Whether any is excluded.
-    pub(crate) fn excludes_any(&self) -> bool {
+    pub fn excludes_any(&self) -> bool {
         !self.0.is_empty()
     }
 
     /// Whether a stored message may match.
-    pub(crate) fn may_match(&self, seq: Seq) -> bool {
+    pub fn may_match(&self, seq: Seq) -> bool {
         self.0.get(block_of(seq)).is_none_or(|it| *it)
     }
 }
@@ -77,16 +77,16 @@ impl Source {
 }
 
 /// The conversations of a tenant or an agent, newest activity first.
-pub(crate) struct Activities(Vec<Source>);
+pub struct Activities(Vec<Source>);
 
 impl Activities {
     /// Reads those in all groups.
-    pub(crate) fn new(groups: &Groups, owners: &[Kid], before: Option<Position>) -> Self {
+    pub fn new(groups: &Groups, owners: &[Kid], before: Option<Position>) -> Self {
         Self::within(&groups.shards().ranges(), owners, before)
     }
 
     /// Reads those in the groups that have these shards.
-    pub(crate) fn within(ranges: &[ShardRange], owners: &[Kid], before: Option<Position>) -> Self {
+    pub fn within(ranges: &[ShardRange], owners: &[Kid], before: Option<Position>) -> Self {
         let source = |owner, shards| Source {
             shards,
             next: Some(ActivityBefore {
@@ -105,31 +105,32 @@ impl Activities {
     }
 
     /// Leaves out the conversations that the search index excludes.
-    pub(crate) fn narrowed(mut self, question: Option<&Question>) -> Self {
+    pub fn narrowed(mut self, question: Option<&Question>) -> Self {
         self.0.iter_mut().for_each(|it| it.question = question.cloned());
         self
     }
 
     /// Returns the conversations that have been read and not yet returned.
-    pub(crate) fn ahead(&self) -> impl Iterator<Item = &Activity> {
+    pub fn ahead(&self) -> impl Iterator<Item = &Activity> {
         self.0.iter().flat_map(|it| &it.batch)
     }
 
     /// Returns what the search index has excluded of a conversation that was read, once.
-    pub(crate) fn take_blocks(&mut self, id: &ConversationId) -> Blocks {
+    pub fn take_blocks(&mut self, id: &ConversationId) -> Blocks {
         let all = self.0.iter_mut().filter_map(|it| it.blocks.remove(id));
         all.fold(Blocks::default(), |_, latest| latest)
     }
 
     /// Returns the next conversation without advancing.
-    pub(crate) async fn peek(&mut self, groups: &Groups) -> ApiResult<Option<Activity>> {
+    pub async fn peek(&mut self, groups: &Groups) -> ApiResult<Option<Activity>> {
         if self.0.iter().any(|it| it.next.is_some() && it.batch.is_empty()) {
             try_join_all(self.0.iter_mut().map(|it| it.refill(groups.of_shards(it.shards)))).await?;
         }
         Ok(self.0.iter().filter_map(|it| it.batch.last().copied()).max())
     }
 
-    pub(crate) async fn next(&mut self, groups: &Groups) -> ApiResult<Option<Activity>> {
+    /// Returns the next conversation, and moves past it.
+    pub async fn next(&mut self, groups: &Groups) -> ApiResult<Option<Activity>> {
         let next = self.peek(groups).await?;
         for source in &mut self.0 {
             source.batch.pop_if(|last| Some(*last) == next);

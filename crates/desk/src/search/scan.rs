@@ -6,7 +6,7 @@ use eunoe_search::BLOCK_MESSAGES;
 use eunoe_types::{ConversationId, Seq};
 
 use super::{AHEAD, ROUND_TRIP_COST, Search};
-use crate::desk::inbox::Place;
+use crate::inbox::Place;
 use crate::search_index::texts::texts;
 
 /// The cost of giving a conversation its cursor.
