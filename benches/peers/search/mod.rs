@@ -195,7 +195,7 @@ impl<'a> Store<'a> {
                     ..Default::default()
                 };
                 let page = self.dpo.find_subjects(request).await?;
-                found = found + page.subjects.len();
+                found += page.subjects.len();
                 page_token = page.next_page_token;
             } else {
                 let tomorrow = SystemTime::now() + Duration::from_secs(86_400);
@@ -207,7 +207,7 @@ impl<'a> Store<'a> {
                     ..Default::default()
                 };
                 let page = self.platform.search_messages(request).await?;
-                found = found + page.hits.len();
+                found += page.hits.len();
                 page_token = page.next_page_token;
             }
             if page_token.is_empty() {

@@ -83,8 +83,8 @@ pub fn inclusion_proof<S: HashSource + ?Sized>(
             len = left;
         } else {
             proof.push(subtree_root(source, start, left)?);
-            start = start + left;
-            len = len - left;
+            start += left;
+            len -= left;
         }
     }
     proof.reverse();
@@ -113,8 +113,8 @@ pub fn consistency_proof<S: HashSource + ?Sized>(
             len = left;
         } else {
             proof.push(subtree_root(source, start, left)?);
-            start = start + left;
-            len = len - left;
+            start += left;
+            len -= left;
             is_old_root = false;
         }
     }

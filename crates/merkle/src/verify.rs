@@ -40,8 +40,8 @@ pub fn verify_inclusion(
         } else {
             hash = node_hash(&hash, sibling);
         }
-        node = node >> 1;
-        last = last >> 1;
+        node >>= 1;
+        last >>= 1;
     }
     if last != 0 {
         return Err(VerifyError::Length);
@@ -87,8 +87,8 @@ fn check_path<'a>(
     new_root: &Hash,
 ) -> Result<(), VerifyError> {
     while node & 1 == 1 {
-        node = node >> 1;
-        last = last >> 1;
+        node >>= 1;
+        last >>= 1;
     }
     let mut old_hash = first;
     let mut new_hash = first;
@@ -103,8 +103,8 @@ fn check_path<'a>(
         } else {
             new_hash = node_hash(&new_hash, hash);
         }
-        node = node >> 1;
-        last = last >> 1;
+        node >>= 1;
+        last >>= 1;
     }
     if last != 0 {
         return Err(VerifyError::Length);
@@ -119,8 +119,8 @@ fn check_path<'a>(
 /// Skips the levels at which the last node has an even index and therefore no sibling.
 fn skip_missing_levels(mut node: u64, mut last: u64) -> (u64, u64) {
     while node & 1 == 0 && node != 0 {
-        node = node >> 1;
-        last = last >> 1;
+        node >>= 1;
+        last >>= 1;
     }
     (node, last)
 }

@@ -317,7 +317,7 @@ impl Ledger {
         } = &mut *self.state();
         *oldest_taken = oldest_queued.take();
         *taken = queue.len();
-        *round = *round + 1;
+        *round += 1;
         let with_tally = |key: Key| {
             let tally = entries.get_mut(&key)?;
             tally.is_queued = false;

@@ -212,7 +212,7 @@ pub async fn count(groups: &Groups, id: &ConversationId, filter: Filter<'_>) -> 
     let mut count = 0;
     while let Some((selected, last)) = select(groups, id, after, filter).await? {
         after = last;
-        count = count + selected.len() as u64;
+        count += selected.len() as u64;
         tokio::task::yield_now().await;
     }
     Ok(count)
@@ -224,7 +224,7 @@ pub async fn redact(groups: &Groups, tenant: Kid, id: &ConversationId, filter: F
     let mut count = 0;
     while let Some((selected, last)) = select(groups, id, after, filter).await? {
         after = last;
-        count = count + selected.len() as u64;
+        count += selected.len() as u64;
         match selected.is_empty() {
             true => tokio::task::yield_now().await,
             false => retry_conflicts(|| redact_batch(groups, tenant, id, &selected)).await?,

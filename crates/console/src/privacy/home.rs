@@ -87,7 +87,7 @@ async fn reads(l: Language, client: &Client, subject: &str) -> Result<Markup, Pr
     for _ in 0..PAGES_MAX {
         let page = ask(client.list_accesses(request.clone())).await?;
         gaps.extend(page.gaps);
-        count = count + page.accesses.len();
+        count += page.accesses.len();
         is_unconfirmed = is_unconfirmed || !page.unconfirmed_nodes.is_empty();
         page.accesses
             .into_iter()

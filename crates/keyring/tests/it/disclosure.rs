@@ -189,7 +189,7 @@ fn e25_newest_root_never_reaches_an_erased_key() {
             .keys()
             .filter(|kid| matches!(world.state(kid), KeyState::Erased { .. }));
         let erased_keys = erased_keys.count();
-        erased = erased + erased_keys;
+        erased += erased_keys;
         alive = alive + world.keys.len() - erased_keys;
     }
     assert!(

@@ -250,8 +250,8 @@ impl ForcedCompaction {
         // One handle at a time, because a replica is not deleted while it is held.
         for group in stored.into_iter().filter_map(|id| shared.group(id)) {
             let (count, is_whole) = compact_group(shared, &group).await?;
-            ranges = ranges + count;
-            whole_groups = whole_groups + usize::from(is_whole);
+            ranges += count;
+            whole_groups += usize::from(is_whole);
         }
         let compacted = timeout(COMPACTION_MAX, raft.compact_log()).await;
         compacted.map_err(|_| StepError::TooLong)??;

@@ -65,7 +65,7 @@ impl Scheduler {
             let is_shared = agenda.due.len() > 1;
             let is_proposal = |ticket: &mut Ticket| matches!(ticket.work, Work::Proposal(_));
             let proposals = Vec::from_iter(agenda.due.extract_if(.., is_proposal));
-            agenda.started = agenda.started + 1;
+            agenda.started += 1;
             agenda.has_backlog = false;
             (proposals, is_shared, std::mem::take(&mut agenda.callers))
         };

@@ -220,7 +220,7 @@ impl RequestService {
             let Some(last) = self.scan_batch(scan.lookup, &id, after, rows, is_first).await? else {
                 return Ok(true);
             };
-            scan.spent = scan.spent + last.0.saturating_sub(after.0);
+            scan.spent += last.0.saturating_sub(after.0);
             after = last;
         }
     }

@@ -47,7 +47,7 @@ impl Counters {
         }
         let (_, last, count) = self.counts.entry(event).or_insert((now, now, 0));
         *last = now;
-        *count = *count + 1;
+        *count += 1;
         kinds == 0
     }
 

@@ -173,7 +173,7 @@ impl AttestationCollector<'_> {
             let events = control::cluster_events(self.view, from, EVENTS)?;
             let Some(last) = events.last() else { break };
             from = last + 1;
-            scanned = scanned + events.len();
+            scanned += events.len();
             for index in events {
                 if self.visit(index)? {
                     return Ok(self.into_entries());

@@ -48,7 +48,7 @@ impl<S: Borrow<Snapshot>> Chunks<S> {
         let files = &snapshot.manifest().files;
         // Empty files need no chunk: the receiver creates them from the manifest.
         while files.get(self.file).is_some_and(|file| file.bytes == self.offset) {
-            self.file = self.file + 1;
+            self.file += 1;
             self.offset = 0;
             self.open = None;
             self.hasher.reset();

@@ -152,7 +152,7 @@ async fn readers_are_named_until_they_are_erased(tenant: &Tenant<'_>) {
     };
     while paged == 0 || !request.page_token.is_empty() {
         let page = client.list_accesses(request.clone()).await.unwrap();
-        paged = paged + page.accesses.len();
+        paged += page.accesses.len();
         request.page_token = page.next_page_token;
     }
     assert_eq!(paged, tenant.lines("subject accesses anna").await.len());

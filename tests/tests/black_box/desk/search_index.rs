@@ -287,7 +287,7 @@ async fn a_scan_reads_each_message_once_and_caches_few_keys() {
     loop {
         let page = client.search_messages(request.clone()).await.unwrap();
         assert_eq!(page.reached_time.is_some(), !page.next_page_token.is_empty());
-        hits = hits + page.hits.len() as u64;
+        hits += page.hits.len() as u64;
         request.page_token = page.next_page_token;
         if request.page_token.is_empty() {
             break;

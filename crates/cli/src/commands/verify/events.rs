@@ -139,8 +139,8 @@ fn compare(mut found: Vec<Batch>, anchors: Anchors, after: Option<u64>) -> Resul
             Some(batch)
                 if batch.leaf == *leaf && STANDARD.encode(batch.digest.clone().finalize()) == *digest =>
             {
-                counts.events = counts.events + batch.events;
-                counts.batches = counts.batches + 1;
+                counts.events += batch.events;
+                counts.batches += 1;
             }
             Some(batch) => return Err(changed(&batch)),
             // Only the oldest can have expired before the file was written.

@@ -244,7 +244,7 @@ fn end_phase(table: &mut ReplicaTable, report: ReplicaReport) -> Result<(), Reje
         }
     };
     if let Some(child) = child.and_then(|child| table.group_mut(child)) {
-        child.version = child.version + 1;
+        child.version += 1;
         child.phase = GroupPhase::Trimming;
     }
     if !table.has_phase(GroupPhase::Unloaded) {

@@ -133,8 +133,8 @@ fn trim(txn: &mut Txn<'_>, shards: ShardRange, mut next: Vec<u8>) -> Result<Spli
             return Ok(SplitStage::Done);
         }
         for (key, value) in batch {
-            rows = rows + 1;
-            bytes = bytes + value.len();
+            rows += 1;
+            bytes += value.len();
             next = successor(&key);
             match Owner::of(&key, &value) {
                 Some(owner) if shards.contains(owner.shard) => next = owner.next_across(&key, shards),

@@ -92,7 +92,7 @@ impl StateView for Within<'_> {
                 .filter(|row| self.foreign_owner(&row.0, &row.1).is_none())
             {
                 take(key, value)?;
-                rows_max = rows_max - 1;
+                rows_max -= 1;
                 bytes_max = bytes_max.saturating_sub(value.len());
                 if rows_max == 0 || bytes_max == 0 {
                     return Ok(());

@@ -193,7 +193,7 @@ impl<'a> Sender<'a> {
         {
             served += 1;
             if let Some((body, with_entries)) = substream.take(now) {
-                bytes = bytes + body.len();
+                bytes += body.len();
                 has_entries = has_entries || with_entries;
                 parts.push(RequestPart {
                     id: *id,

@@ -221,7 +221,7 @@ impl Pull<'_> {
                 return Ok(false);
             }
             *after = name.clone();
-            self.scanned = self.scanned + 1;
+            self.scanned += 1;
             if let Some(item) = self
                 .accountability
                 .context

@@ -188,7 +188,7 @@ impl RightsService {
                     message,
                 ));
             }
-            policy.version = policy.version + 1;
+            policy.version += 1;
             policy.put_time = self.context.now();
             policy.keep_consents_reason.clone_from(&new.keep_consents_reason);
             let name = version_name(tenant, policy.version);

@@ -280,7 +280,7 @@ fn a_recovery_loses_only_what_the_former_group_acknowledged_before() {
     // It ends once the runs have reached both situations.
     for seed in 1..=30 {
         let run = lose_and_recover(seed).unwrap_or_else(|violation| panic!("seed {seed}: {violation}"));
-        lost_messages = lost_messages + run.lost_messages;
+        lost_messages += run.lost_messages;
         ran_twice = ran_twice || run.ran_twice;
         if lost_messages > 0 && ran_twice {
             return;

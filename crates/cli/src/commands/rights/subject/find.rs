@@ -26,7 +26,7 @@ pub(super) async fn run(global: &Global, query: String, in_messages: bool) -> Re
             break page.waiting_erasures;
         }
         request.page_token = page.next_page_token;
-        compared = compared + page.compared;
+        compared += page.compared;
         let noun = if in_messages { "message" } else { "attribute" };
         spinner.set_message(format!("{} compared", output::counted(compared, noun)));
     };

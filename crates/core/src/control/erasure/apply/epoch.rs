@@ -360,7 +360,7 @@ fn switch_to_any(txn: &mut Txn<'_>, new: &SwitchEpoch) -> Result<Answer, Fault> 
         return Ok(Err(Rejection::WrongAttempt));
     };
     abort_pending(txn, &mut row)?;
-    row.epoch = row.epoch + 1;
+    row.epoch += 1;
     row.attempt = new.attempt.into();
     row.root_commit = commitments.root_commit;
     txn.put(EpochRow::key(), row.encode());
