@@ -1,5 +1,5 @@
-//! A node: it connects `eunoe-cluster`, `eunoe-chat` and `eunoe-rights`, and starts their tasks. It also has the
-//! tasks that no client call depends on: [`membership`], [`replicas`], [`residency`] and retention.
+//! A node: it connects `eunoe-cluster`, `eunoe-chat`, `eunoe-desk` and `eunoe-rights`, and starts their tasks. It
+//! also has the tasks that no client call depends on: [`membership`], [`replicas`], [`residency`] and retention.
 //!
 //! `eunoe-server` adds listeners and storage engines to [`node::Node`]; the simulator runs it unchanged. These
 //! crates do no network or engine I/O of their own, but they read the configuration, open the vault and

@@ -17,7 +17,9 @@ use eunoe_desk::DeskService;
 use eunoe_desk::search_index::Indexer;
 use eunoe_desk::services::DeskServices;
 use eunoe_rights::accountability::AccountabilityService;
+use eunoe_rights::cases::CaseService;
 use eunoe_rights::erasure::ErasureService;
+use eunoe_rights::policy::PolicyService;
 use eunoe_rights::requests::RequestService;
 use eunoe_rights::services::RightsServices;
 use eunoe_rights::subjects::RightsService;
@@ -33,7 +35,11 @@ pub struct Services {
     pub usage: Arc<UsageService>,
     /// Conversations, messages, attachments and tails.
     pub chat: Arc<ChatService>,
-    /// Policies, consent, the rights of data subjects, cases and legal holds.
+    /// Tenants' policies.
+    pub policies: Arc<PolicyService>,
+    /// The cases that track people's requests.
+    pub cases: Arc<CaseService>,
+    /// Consent, the rights of data subjects and legal holds.
     pub rights: Arc<RightsService>,
     /// The support desk.
     pub desk: Arc<DeskService>,
@@ -64,6 +70,8 @@ impl Services {
             retention: chat.retention,
             usage: chat.usage,
             chat: chat.chat,
+            policies: rights.policies,
+            cases: rights.cases,
             rights: rights.rights,
             desk: desk.desk,
             erasure: rights.erasure,

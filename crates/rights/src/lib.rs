@@ -2,9 +2,13 @@
 
 pub mod accountability;
 pub mod cascade;
+pub mod cases;
 pub mod clearance;
 pub mod erasure;
 mod notifier;
+pub mod policy;
 pub mod requests;
 pub mod services;
+mod stored;
 pub mod subjects;
+mod tenant_records;

@@ -9,14 +9,20 @@ use eunoe_desk::services::DeskServices;
 
 use crate::accountability::AccountabilityService;
 use crate::cascade::ErasureCascade;
+use crate::cases::CaseService;
 use crate::erasure::ErasureService;
 use crate::notifier::Notifier;
+use crate::policy::PolicyService;
 use crate::requests::RequestService;
 use crate::subjects::{RightsService, jobs};
 
 /// The services that depend on the rights of data subjects.
 pub struct RightsServices {
-    /// Policies, consent, the rights of data subjects, cases and legal holds.
+    /// Tenants' policies.
+    pub policies: Arc<PolicyService>,
+    /// The cases that track people's requests.
+    pub cases: Arc<CaseService>,
+    /// Consent, the rights of data subjects and legal holds.
     pub rights: Arc<RightsService>,
     /// Erasures.
     pub erasure: Arc<ErasureService>,
@@ -44,16 +50,22 @@ impl RightsServices {
         let DeskServices { desk, indexer } = desk;
         let notifier = connect!(Notifier[context, gate, conversations]);
         let cascade = connect!(ErasureCascade[context]);
+        let policies = connect!(PolicyService[context, gate, retention]);
+        let cases = connect!(CaseService[context, gate, ledger, policies]);
         let rights = connect!(RightsService[
-            context, gate, cipher, conversations, ledger, transfers, retention, notifier, cascade, chat
+            context, gate, cipher, conversations, ledger, policies, cases, transfers, retention, notifier,
+            cascade, chat
         ]);
         let erasure = connect!(ErasureService[context, gate, conversations, ledger, notifier, rights]);
-        let requests =
-            connect!(RequestService[context, gate, cipher, ledger, rights, desk, indexer, erasure]);
+        let requests = connect!(RequestService[
+            context, gate, cipher, ledger, policies, cases, rights, desk, indexer, erasure
+        ]);
         let accountability = connect!(AccountabilityService[
-            context, gate, ledger, retention, notifier, rights
+            context, gate, ledger, policies, retention, notifier, rights
         ]);
         Self {
+            policies,
+            cases,
             rights,
             erasure,
             requests,

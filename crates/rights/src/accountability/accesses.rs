@@ -36,7 +36,7 @@ impl AccountabilityService {
         if request.page_token.is_empty() {
             let flushed = self.ledger.flush_all_ledgers().await?;
             response.unconfirmed_nodes = flushed.unconfirmed_ids();
-            response.gaps = flushed.gaps(self.rights.gaps_start(subject.tenant)?, None);
+            response.gaps = flushed.gaps(self.policies.gaps_start(subject.tenant)?, None);
         } else {
             self.context.barrier_of_all().await?;
         }

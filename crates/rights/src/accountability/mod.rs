@@ -16,6 +16,7 @@ use eunoe_chat::ledger::AccessLedger;
 use eunoe_chat::retention_rules::RetentionService;
 
 use crate::notifier::Notifier;
+use crate::policy::PolicyService;
 use crate::subjects::RightsService;
 
 /// The calls on recipients, the access ledger, breaches, documents and reports.
@@ -23,6 +24,7 @@ pub struct AccountabilityService {
     pub(crate) context: Arc<CallContext>,
     pub(crate) gate: Arc<PolicyGate>,
     pub(crate) ledger: Arc<AccessLedger>,
+    pub(crate) policies: Arc<PolicyService>,
     pub(crate) retention: Arc<RetentionService>,
     pub(crate) notifier: Arc<Notifier>,
     pub(crate) rights: Arc<RightsService>,

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use super::ErasureService;
 pub use crate::cascade::Coverage;
 use crate::clearance::{Cause, Obstacle, outage};
+use crate::stored::deferred_id;
 use crate::subjects::erasing::{Order, Started};
 use crate::subjects::tickets::openings_of;
 use eunoe_chat::gate::permit::Refusal;
@@ -181,7 +182,7 @@ impl ErasureService {
                 let target = self.target(tenant, &request.target, &same_name_keys).await?;
                 // Tickets and cases name a deferred erasure, so it keeps its id.
                 (
-                    self.rights.deferred_id(tenant.key().kid(), target)?.unwrap_or(id),
+                    deferred_id(&self.context, tenant.key().kid(), target)?.unwrap_or(id),
                     target,
                 )
             }

@@ -59,7 +59,7 @@ impl RequestService {
             subject: subject.reference,
             has_data,
             notices: std::mem::take(&mut policy.notices),
-            facts: Some(self.rights.facts(tenant, policy, |_| true)?),
+            facts: Some(self.policies.facts(tenant, policy, |_| true)?),
             ..DescribeSubjectResponse::default()
         };
         if caller.role != Role::Subject {
@@ -130,7 +130,7 @@ impl RequestService {
         let mut cases = Vec::new();
         for kid in own {
             for id in self.readable_ids(Collection::CaseText, *kid).await? {
-                cases.extend(self.rights.case_with_id(tenant, &id)?);
+                cases.extend(self.cases.case_with_id(tenant, &id)?);
             }
         }
         cases.sort_by_key(|case| {

@@ -31,7 +31,7 @@ impl RequestService {
             .require(Capability::SubjectRequests)
             .await?;
         let own = self.gate.keys(&subject, Reach::Owned)?.in_use;
-        self.rights.require_identity(&subject, case_id)?;
+        self.cases.require_identity(&subject, case_id)?;
         // The case itself gives any reference a key, whose receipt would suggest that a wrong address was erased.
         // A repeated request finds only fenced keys.
         if !own.is_empty() && !self.stored_data(&own).await?.1 {
@@ -47,7 +47,7 @@ impl RequestService {
                 erasure_id: response.view.id.to_string(),
                 ..CaseStep::default()
             };
-            Box::pin(self.rights.store_step(tenant, case_id, caller, step))
+            Box::pin(self.cases.store_step(tenant, case_id, caller, step))
                 .await
                 .map_err(ApiError::after_the_effect)?;
         }

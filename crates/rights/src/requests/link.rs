@@ -93,8 +93,8 @@ impl RequestService {
             .await?;
         let mut content = subject.reference.clone().into_bytes();
         if !request.case_id.is_empty() {
-            self.rights.require_identity(&subject, &request.case_id)?;
-            self.rights
+            self.cases.require_identity(&subject, &request.case_id)?;
+            self.cases
                 .note_step(tenant_id, &request.case_id, caller, CaseStepKind::LinkCreated)
                 .await?;
             if self.context.records().supports(Capability::PersonDetails).await? {
@@ -187,7 +187,7 @@ impl RequestService {
         let reference = String::from_utf8_lossy(parts.next().unwrap_or_default()).into_owned();
         if let Some(id) = parts.next()
             && self
-                .rights
+                .cases
                 .case_with_id(tenant, id)?
                 .is_none_or(|case| case.outcome() == CaseOutcome::Refused)
         {

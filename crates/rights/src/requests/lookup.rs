@@ -24,6 +24,7 @@ use eunoe_search::{Address, Owners};
 use eunoe_types::{Fault, Kid, TenantId, VirtualShard, limits};
 
 use super::RequestService;
+use crate::stored::{fence_of, reference_of};
 
 /// Maximum bytes of a query.
 const QUERY_BYTES_MAX: usize = 256;
@@ -99,7 +100,7 @@ impl RequestService {
         let mut subjects = Vec::new();
         for (kid, mut person) in found {
             if person.subject.is_empty() {
-                person.subject = self.rights.reference_of(kid).await?;
+                person.subject = reference_of(&self.context, &self.ledger, kid).await?;
             }
             if !person.subject.is_empty()
                 && (self.context.groups.is_in_use(kid)? || !person.erasure_id.is_empty())
@@ -147,7 +148,7 @@ impl RequestService {
             let subject = self.gate.subject(tenant, "query", spelling).await?;
             let Some(kid) = subject.current_key() else {
                 for kid in self.gate.keys(&subject, Reach::Named)?.fenced {
-                    if let Some((id, _)) = self.rights.fence_of(kid)?.filter(|(_, row)| row.is_waiting()) {
+                    if let Some((id, _)) = fence_of(&self.context, kid)?.filter(|(_, row)| row.is_waiting()) {
                         found.insert(
                             kid,
                             FoundSubject {

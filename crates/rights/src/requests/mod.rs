@@ -16,7 +16,9 @@ use eunoe_chat::ledger::AccessLedger;
 use eunoe_desk::DeskService;
 use eunoe_desk::search_index::Indexer;
 
+use crate::cases::CaseService;
 use crate::erasure::ErasureService;
+use crate::policy::PolicyService;
 use crate::subjects::RightsService;
 
 /// The calls that find a person and act on their request.
@@ -25,6 +27,8 @@ pub struct RequestService {
     pub(crate) gate: Arc<PolicyGate>,
     pub(crate) cipher: Arc<Cipher>,
     pub(crate) ledger: Arc<AccessLedger>,
+    pub(crate) policies: Arc<PolicyService>,
+    pub(crate) cases: Arc<CaseService>,
     pub(crate) rights: Arc<RightsService>,
     pub(crate) desk: Arc<DeskService>,
     pub(crate) indexer: Arc<Indexer>,

@@ -15,6 +15,7 @@ use eunoe_types::{Kid, Role, TenantId, limits};
 
 use super::RequestService;
 use super::lookup::BUDGET;
+use crate::stored::reference_of;
 
 /// Maximum bytes of a record's id in a page token, after the list and the owner.
 const TOKEN_ID_BYTES: usize = limits::RECORD_ID_BYTES_MAX - 1 - size_of::<Kid>();
@@ -78,7 +79,7 @@ impl RequestService {
                     self.ledger
                         .note_reads(&visit, [kid, person], std::slice::from_ref(&purpose.name));
                 }
-                return self.rights.reference_of(person).await;
+                return reference_of(&self.context, &self.ledger, person).await;
             }
         }
         Ok(String::new())

@@ -19,10 +19,11 @@ use eunoe_proto::rights::Cleanup;
 use eunoe_types::{ConversationId, ErasureId, Fault, KeyRefs, Kid};
 
 use super::RightsService;
-use super::family::{Family, job_name, stored_kid};
+use super::family::Family;
 use super::inventory::Owner;
 use super::obsolete::{Sweep, delete_obsolete};
 use crate::clearance::{Cause, Clearance};
+use crate::stored::{job_name, stored_kid};
 
 /// How long a call waits for its cleanup. The control group's leader completes the rest.
 const WAIT_MAX: Duration = Duration::from_secs(5);

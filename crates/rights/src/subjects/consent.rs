@@ -279,7 +279,8 @@ impl RightsService {
             ..CaseStep::default()
         };
         let people = self.gate.keys(subject, Reach::Linked)?.all();
-        self.note_in_cases(subject.tenant, &people, Some((&subject.tenant_id, caller)), step)
+        self.cases
+            .note_in_cases(subject.tenant, &people, Some((&subject.tenant_id, caller)), step)
             .await
     }
 

@@ -17,24 +17,17 @@ use eunoe_types::{ErasureId, Fault, Kid, TenantId};
 
 use super::RightsService;
 use super::erasing::Order;
-use super::family::{Family, job_name};
+use super::family::Family;
 use super::tickets::openings_of;
 use crate::cascade::{covered, survey};
 use crate::clearance::{Cause, Obstacle, outage};
+use crate::stored::{deferred_id, deferred_request, job_name, pending_job, reference_of};
 
 /// Number of jobs per page. With 1,000 holds and 65 tickets for each erasure, a page stays below 4 MiB.
 const PAGE: usize = 50;
 
 /// A page of deferred erasures, and the job after which the next one starts.
 type Page = (Vec<(Job, RequestErasure)>, Option<RecordName>);
-
-pub(super) fn deferred_request(job: &Job) -> Result<Option<RequestErasure>, Fault> {
-    match Command::decode(&job.erasure) {
-        _ if job.erasure.is_empty() => Ok(None),
-        Ok(Command::RequestErasure(request)) => Ok(Some(request)),
-        Ok(_) | Err(_) => Err(Fault::broken("a deferred erasure does not decode")),
-    }
-}
 
 /// Combines an order with the erasure that a job already has, by the rule for fenced ones: it is no later than either
 /// asked for, and a second requester makes it final. A person becomes the requester of their own, so that they see it.
@@ -66,20 +59,6 @@ pub(super) fn asked_again() -> ApiError {
 }
 
 impl RightsService {
-    /// Returns the job of a key, without an erasure that has started.
-    fn pending_job(&self, tenant: Kid, kid: Kid) -> ApiResult<Job> {
-        let job = self
-            .context
-            .records()
-            .get::<Job>(&job_name(tenant, kid))?
-            .map(|job| job.value)
-            .unwrap_or_default();
-        Ok(match deferred_request(&job)? {
-            Some(request) if self.context.erasure_row(&request.id)?.is_none() => job,
-            Some(_) | None => Job::default(),
-        })
-    }
-
     /// Combines an order with its target's deferred erasure, so that both start as one.
     pub(crate) fn with_deferred<'a>(&self, order: Order<'a>) -> ApiResult<Order<'a>> {
         let RequestErasure {
@@ -89,10 +68,10 @@ impl RightsService {
             time,
             ..
         } = order.request;
-        if self.deferred_id(tenant, target)? != Some(id) {
+        if deferred_id(&self.context, tenant, target)? != Some(id) {
             return Ok(order);
         }
-        let mut merged = merge(&self.pending_job(tenant, target)?, &order)?;
+        let mut merged = merge(&pending_job(&self.context, tenant, target)?, &order)?;
         merged.request.time = time;
         Ok(merged)
     }
@@ -116,10 +95,10 @@ impl RightsService {
         let may_join = records.supports(Capability::WaitingErasures).await?;
         self.context.keys.barrier().await?;
         let people = covered(&self.context.groups, &order.request)?.in_use;
-        let earlier = self.pending_job(tenant, target)?;
+        let earlier = pending_job(&self.context, tenant, target)?;
         let order = merge(&earlier, order)?;
         self.note_erasure(&order, &people).await?;
-        if self.pending_job(tenant, target)? != earlier {
+        if pending_job(&self.context, tenant, target)? != earlier {
             return Err(conflict());
         }
         let request = &order.request;
@@ -299,11 +278,6 @@ impl RightsService {
         Ok(true)
     }
 
-    /// Returns the id of a key's deferred erasure, from this node's state.
-    pub(crate) fn deferred_id(&self, tenant: Kid, kid: Kid) -> ApiResult<Option<ErasureId>> {
-        Ok(deferred_request(&self.pending_job(tenant, kid)?)?.map(|request| request.id))
-    }
-
     /// Returns whether a key has a deferred erasure whose restriction was lifted.
     pub(super) fn has_lifted_erasure(&self, tenant: Kid, kid: Kid) -> ApiResult<bool> {
         let job = self.context.records().get::<Job>(&job_name(tenant, kid))?;
@@ -331,7 +305,7 @@ impl RightsService {
             erasures.push(DeferredErasure {
                 id: request.id.to_string(),
                 subject: match is_person {
-                    true => self.reference_of(request.target).await?,
+                    true => reference_of(&self.context, &self.ledger, request.target).await?,
                     false => String::new(),
                 },
                 conversation_id: if is_person {

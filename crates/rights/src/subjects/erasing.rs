@@ -5,15 +5,14 @@ use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::{PersonKeys, Reach};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
-use eunoe_core::control::{
-    CancelErasure, Command, ErasureRow, ErasureState, KeyState, Rejection, Reply, RequestErasure,
-};
+use eunoe_core::control::{CancelErasure, Command, ErasureState, Rejection, Reply, RequestErasure};
 use eunoe_proto::rights::{CaseStep, CaseStepKind};
 use eunoe_types::{ErasureId, Kid, RequesterMac, Role, TenantId};
 
 use super::RightsService;
 use crate::cascade::{Coverage, covered};
 use crate::clearance::{Cause, Clearance, Duty, Obstacle};
+use crate::stored::fence_of;
 
 /// Seconds by which one hold must outlast another to delay it. The nodes' clocks differ.
 const DELAY_MIN_S: u32 = 60;
@@ -131,7 +130,11 @@ impl RightsService {
             erasure_id: order.request.id.to_string(),
             ..CaseStep::default()
         };
-        Box::pin(self.note_in_cases(order.request.tenant, people, order.by, step)).await
+        Box::pin(
+            self.cases
+                .note_in_cases(order.request.tenant, people, order.by, step),
+        )
+        .await
     }
 
     /// Makes a fenced erasure final, and no later than a request asks for.
@@ -173,7 +176,7 @@ impl RightsService {
         let hold_s = whole.hold_left_s(request.time);
         let parts = covered(&self.context.groups, request)?.fenced;
         for kid in parts.into_iter().filter(|_| whole.state.cancelled().is_none()) {
-            let Some((part, row)) = self.fence_of(kid)?.filter(|(part, row)| {
+            let Some((part, row)) = fence_of(&self.context, kid)?.filter(|(part, row)| {
                 *part != id
                     && row.target == kid
                     && (row.number < whole.number || !request.same_name_keys.contains(&kid))
@@ -207,15 +210,5 @@ impl RightsService {
             .propose_control(Command::CancelErasure(cancel).encode().into())
             .await?;
         Ok(())
-    }
-
-    /// Returns the erasure that has fenced a key.
-    pub(crate) fn fence_of(&self, kid: Kid) -> ApiResult<Option<(ErasureId, ErasureRow)>> {
-        let Some(KeyState::Fenced { erasure, .. }) =
-            self.context.groups.key_state(&kid)?.map(|key| key.state)
-        else {
-            return Ok(None);
-        };
-        Ok(self.context.erasure_row(&erasure)?.map(|row| (erasure, row)))
     }
 }

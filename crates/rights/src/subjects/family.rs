@@ -12,9 +12,10 @@ use eunoe_core::control::{self, RightsAction, WriteRecords};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite, Written};
 use eunoe_proto::record::{Job, PurposeStatus, Status};
 use eunoe_proto::rights::{PurposeDecision, PurposeState, Restriction, SubjectStatus};
-use eunoe_types::{Fault, Kid, TenantId, TimeMs};
+use eunoe_types::{Kid, TenantId, TimeMs};
 
 use super::RightsService;
+use crate::stored::job_name;
 
 /// Number of starts that a status remembers for each purpose.
 const STARTS_MAX: usize = 16;
@@ -216,16 +217,6 @@ pub(super) fn grant_name(status: Expected, purpose: &str) -> Vec<u8> {
     [&version.to_be_bytes(), purpose.as_bytes()].concat()
 }
 
-/// Parses a key id in a record.
-pub(crate) fn stored_kid(bytes: &[u8]) -> Result<Kid, Fault> {
-    Kid::try_from(bytes).map_err(|_| Fault::broken("a key id in a record is malformed"))
-}
-
-/// The name of the job for a key.
-pub(super) fn job_name(tenant: Kid, kid: Kid) -> RecordName {
-    RecordName::new(Collection::Job, tenant, kid.0)
-}
-
 impl RightsService {
     /// Like [`family`](Self::family), for the person whom a call names.
     pub(super) fn family_of(&self, subject: &Subject) -> ApiResult<Family> {
@@ -363,18 +354,6 @@ impl RightsService {
                 .map_err(ApiError::after_the_effect)?;
         }
         Ok(())
-    }
-
-    /// Returns the reference of a key in use, without a barrier. Empty if none is stored.
-    pub(crate) async fn reference_of(&self, kid: Kid) -> ApiResult<String> {
-        let status = self
-            .context
-            .records()
-            .get::<Status>(&RecordName::new(Collection::Status, kid, []))?;
-        match status.filter(|it| !it.value.reference.is_empty()) {
-            Some(status) => Ok(status.value.reference),
-            None => self.ledger.reference_of(kid).await,
-        }
     }
 
     /// Returns the status of a key as the API reports it.

@@ -12,9 +12,9 @@ use eunoe_core::record::{self, Collection, RecordName};
 use eunoe_proto::rights::Cleanup;
 use eunoe_types::{Incarnation, TimeMs};
 
-use super::family::stored_kid;
 use super::holds::expired_days::{self, Done};
 use super::{RightsService, expiry};
+use crate::stored::stored_kid;
 
 /// Interval between rounds.
 const INTERVAL: Duration = Duration::from_secs(1);

@@ -15,7 +15,8 @@ use eunoe_types::{ErrorCode, Kid, TenantId, limits};
 use prost_types::Timestamp;
 
 use super::RightsService;
-use super::family::{Family, stored_kid, strictness};
+use super::family::{Family, strictness};
+use crate::stored::stored_kid;
 
 /// Gives all members the strictest of their decisions, restrictions and reviews.
 fn merge(family: &mut Family, settings: &Settings, now: Option<Timestamp>) {

@@ -4,7 +4,6 @@
 //! protocol messages, so the calls here take and return those, and validate them themselves.
 
 pub(crate) mod attributes;
-pub mod cases;
 mod cleanup;
 mod consent;
 mod deferred;
@@ -21,12 +20,12 @@ mod minimise;
 mod notices;
 mod objection;
 mod obsolete;
-pub(crate) mod policy;
 pub mod rectify;
 mod reinstate;
+mod restore;
 mod restriction;
 mod review;
-mod scan;
+mod settle;
 pub mod start;
 pub(crate) mod tickets;
 mod waiting;
@@ -43,16 +42,21 @@ use eunoe_chat::retention_rules::RetentionService;
 use eunoe_chat::storage::cache::ConversationCache;
 
 use crate::cascade::ErasureCascade;
+use crate::cases::CaseService;
 use crate::notifier::Notifier;
+use crate::policy::PolicyService;
 
-/// The calls on policies, consent, the rights of data subjects, cases and legal holds.
+/// The calls on consent, the rights of data subjects and legal holds.
 pub struct RightsService {
     pub(crate) context: Arc<CallContext>,
     pub(crate) gate: Arc<PolicyGate>,
     pub(crate) cipher: Arc<Cipher>,
     pub(crate) conversations: Arc<ConversationCache>,
     pub(crate) ledger: Arc<AccessLedger>,
+    pub(crate) policies: Arc<PolicyService>,
+    pub(crate) cases: Arc<CaseService>,
     pub(crate) transfers: Arc<CallLimiter>,
+
     pub(crate) retention: Arc<RetentionService>,
     pub(crate) notifier: Arc<Notifier>,
     pub(crate) cascade: Arc<ErasureCascade>,

@@ -37,7 +37,9 @@ impl RightsService {
     ) -> ApiResult<GetNoticeResponse> {
         let tenant = self.context.start_call(tenant).await?;
         let (notice, policy) = self.notice(tenant, &request.notice, request.version)?;
-        let facts = self.facts(tenant, policy, |purpose| notice.purposes.contains(&purpose.name))?;
+        let facts = self
+            .policies
+            .facts(tenant, policy, |purpose| notice.purposes.contains(&purpose.name))?;
         Ok(GetNoticeResponse {
             notice: Some(notice),
             facts: Some(facts),
@@ -72,7 +74,7 @@ impl RightsService {
             if version == 0 || !is_known || policy.version <= 1 {
                 break;
             }
-            policy = self.policy_version(tenant, policy.version - 1)?;
+            policy = self.policies.policy_version(tenant, policy.version - 1)?;
         }
         Err(ApiError::not_found(
             "notice",

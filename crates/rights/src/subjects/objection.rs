@@ -130,7 +130,7 @@ impl RightsService {
                     ..Case::default()
                 };
                 let id = self.gate.id_for(tenant, Collection::Case, "").await?;
-                let case = self.new_case(subject, id, case, &mut family.batch.writes)?;
+                let case = self.cases.new_case(subject, id, case, &mut family.batch.writes)?;
                 let state = match has_ended || is_based_on_consent(purpose) {
                     true => PurposeState::ObjectionUpheld,
                     false => PurposeState::Objected,

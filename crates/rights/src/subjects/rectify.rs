@@ -40,7 +40,10 @@ impl RightsService {
     ) -> ApiResult<EditAck> {
         bounded("request_id", &input.request_id, 0, limits::REFERENCE_BYTES_MAX)?;
         let tenant = self.context.start_call(tenant_id).await?;
-        let (case, case_of) = self.case_with_keys(tenant_id, tenant, &input.case_id).await?;
+        let (case, case_of) = self
+            .cases
+            .case_with_keys(tenant_id, tenant, &input.case_id)
+            .await?;
         let revision = Revision {
             masked: 0,
             case_of,
@@ -65,7 +68,7 @@ impl RightsService {
             .notify_rectification(tenant_id, &input.conversation, ack.seq)
             .await;
         notified.map_err(ApiError::after_the_effect)?;
-        let noted = retry_conflicts(|| self.note_action(&case)).await;
+        let noted = retry_conflicts(|| self.cases.note_action(&case)).await;
         noted.map_err(ApiError::after_the_effect)?;
         Ok(ack)
     }

@@ -18,9 +18,10 @@ use eunoe_types::{ErasureId, Fault, Kid, TenantId};
 use prost_types::Timestamp;
 
 use super::RightsService;
-use super::deferred::{asked_again, deferred_request};
-use super::family::{Family, Member, job_name, stored_kid, strictness};
-use super::policy::stale;
+use super::deferred::asked_again;
+use super::family::{Family, Member, strictness};
+use super::restore::stale;
+use crate::stored::{deferred_request, fence_of, job_name, reference_of, stored_kid};
 
 /// Gives a visitor what has been decided for their person since the fence with this index.
 fn follow(visitor: &mut Member, person: &Status, fence_leaf: u64, now: Option<Timestamp>) {
@@ -205,10 +206,7 @@ impl RightsService {
             .concat()
             {
                 // A large erasure is cancelled in batches.
-                if self
-                    .fence_of(other)?
-                    .is_some_and(|(_, row)| row.state.cancelled().is_some())
-                {
+                if fence_of(&self.context, other)?.is_some_and(|(_, row)| row.state.cancelled().is_some()) {
                     return Ok(None);
                 }
             }
@@ -297,7 +295,7 @@ impl RightsService {
     async fn join_reused_names(&self, tenant_id: &TenantId, tenant: Kid, kid: Kid) -> ApiResult<()> {
         self.context.barrier_of_all().await?;
         for old in Reach::Owned.of(&self.context.groups, &[kid])?.in_use {
-            let reference = self.reference_of(old).await?;
+            let reference = reference_of(&self.context, &self.ledger, old).await?;
             if reference.is_empty() || sabotage::is(Sabotage::SeparateKeys) {
                 continue;
             }

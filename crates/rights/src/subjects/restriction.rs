@@ -56,8 +56,11 @@ impl RightsService {
         caller: &Caller,
     ) -> ApiResult<SubjectStatus> {
         let person = self.deciding(tenant, &request.subject).await?;
-        let mut action =
-            self.action_writes(&self.case_of(&person.named, Reach::Linked, &request.case_id)?)?;
+        let mut action = self.cases.action_writes(&self.cases.case_of(
+            &person.named,
+            Reach::Linked,
+            &request.case_id,
+        )?)?;
         let restriction = Restriction {
             ground: request.ground,
             time: self.context.now(),

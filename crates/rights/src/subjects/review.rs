@@ -114,9 +114,10 @@ impl RightsService {
                     ..Case::default()
                 };
                 let id = self.gate.id_for(tenant, Collection::Case, "").await?;
-                self.new_case(&subject, id, case, &mut family.batch.writes)?
+                self.cases
+                    .new_case(&subject, id, case, &mut family.batch.writes)?
             }
-            open => self.case_seen_by(&subject, open)?,
+            open => self.cases.case_seen_by(&subject, open)?,
         };
         for status in family
             .statuses()

@@ -11,6 +11,7 @@ use futures::future::join_all;
 use tokio::time::timeout;
 
 use super::RightsService;
+use crate::stored::reference_of;
 
 /// How long to wait for a reference that only a data group has. An erasure must not depend on that.
 const REFERENCE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -54,9 +55,12 @@ pub(crate) async fn openings_of(
     people: &[Kid],
 ) -> ApiResult<Vec<CommitmentOpening>> {
     let mut openings = Vec::new();
-    let reads = people
-        .iter()
-        .map(|kid| timeout(REFERENCE_TIMEOUT, rights.reference_of(*kid)));
+    let reads = people.iter().map(|kid| {
+        timeout(
+            REFERENCE_TIMEOUT,
+            reference_of(&rights.context, &rights.ledger, *kid),
+        )
+    });
     for (kid, read) in people.iter().zip(join_all(reads).await) {
         match read {
             Ok(Ok(reference)) => {

@@ -17,8 +17,9 @@ use eunoe_types::{ErrorCode, Fault, Kid, TenantId};
 use prost::Message as _;
 
 use super::RightsService;
-use super::family::{job_name, strictness};
+use super::family::strictness;
 use crate::clearance::obstacles::open_cases;
+use crate::stored::{fence_of, job_name, reference_of};
 
 /// Maximum decisions in one queue.
 const QUEUED_MAX: usize = 256;
@@ -110,7 +111,7 @@ impl RightsService {
                 Some(person) => queues.extend((reach::owner(groups, person.kid()?)? != owner).then_some(kid)),
                 None => {
                     let mut person = Subject::of_key(tenant, named.tenant, owner);
-                    person.reference = self.reference_of(owner).await?;
+                    person.reference = reference_of(&self.context, &self.ledger, owner).await?;
                     acting = Some(person);
                 }
             }
@@ -159,7 +160,7 @@ impl RightsService {
             let read = records.get::<Job>(&job_name(tenant, kid))?;
             let expected = unchanged(read.as_ref());
             let mut job = read.map(|it| it.value).unwrap_or_default();
-            let fence_leaf = match self.fence_of(kid)? {
+            let fence_leaf = match fence_of(&self.context, kid)? {
                 Some((id, _)) => records
                     .groups
                     .control()
@@ -219,6 +220,7 @@ impl RightsService {
         let mut writes = Vec::new();
         for id in known {
             open = self
+                .cases
                 .case_with_id(*tenant, &id)?
                 .filter(|it| it.purpose == purpose.name && it.close_time.is_none())
                 .or(open);
@@ -231,7 +233,7 @@ impl RightsService {
                     purpose: purpose.name.clone(),
                     ..Case::default()
                 };
-                self.new_case(
+                self.cases.new_case(
                     &Subject::of_key(tenant_id, *tenant, person.queues[0]),
                     random_id()?,
                     case,
@@ -270,6 +272,7 @@ impl RightsService {
         }
         if let Ok(id) = id16("case_id", &decision.case_id) {
             let is_upheld = self
+                .cases
                 .case_with_id(tenant, &id)?
                 .is_some_and(|it| it.outcome() == CaseOutcome::Fulfilled);
             if is_upheld
@@ -280,7 +283,7 @@ impl RightsService {
             {
                 decision.set_state(PurposeState::ObjectionUpheld);
             }
-            family.batch.writes = self.naming_writes(tenant, id).await?;
+            family.batch.writes = self.cases.naming_writes(tenant, id).await?;
         }
         if family
             .decisions(&decision.purpose)

@@ -6,8 +6,10 @@ use eunoe_chat::retention_rules::{NewRetention, RetentionService};
 use eunoe_chat::usage::UsageService;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::health::Faults;
+use eunoe_node::services::Services;
 use eunoe_proto::policy as proto;
 use eunoe_proto::policy::policy_service_server::PolicyService;
+use eunoe_rights::policy;
 use eunoe_rights::subjects::RightsService;
 use eunoe_types::{RetentionPeriods, limits};
 
@@ -18,24 +20,21 @@ use crate::tls::ClientIdentity;
 /// The policy service of one node.
 #[derive(Clone)]
 pub struct Policies {
-    service: Arc<RightsService>,
+    service: Arc<policy::PolicyService>,
+    rights: Arc<RightsService>,
     retention: Arc<RetentionService>,
     usage: Arc<UsageService>,
     faults: Faults,
 }
 
 impl Policies {
-    /// Serves `service` over gRPC.
-    pub fn new(
-        service: Arc<RightsService>,
-        retention: Arc<RetentionService>,
-        usage: Arc<UsageService>,
-        faults: Faults,
-    ) -> Self {
+    /// Serves a node's services over gRPC.
+    pub fn new(node: &Services, faults: Faults) -> Self {
         Self {
-            service,
-            retention,
-            usage,
+            service: Arc::clone(&node.policies),
+            rights: Arc::clone(&node.rights),
+            retention: Arc::clone(&node.retention),
+            usage: Arc::clone(&node.usage),
             faults,
         }
     }
@@ -127,9 +126,9 @@ pub(super) fn new_retention(request: proto::PutRetentionRequest) -> ApiResult<Ne
 service! {
     PolicyService, for Policies {
         put_processing_policy(PutProcessingPolicyRequest) -> PutProcessingPolicyResponse;
-        get_processing_policy(GetProcessingPolicyRequest) -> GetProcessingPolicyResponse;
+        get_processing_policy(GetProcessingPolicyRequest) -> GetProcessingPolicyResponse in rights;
         put_reference_rule(PutReferenceRuleRequest) -> PutReferenceRuleResponse;
-        confirm_restore(ConfirmRestoreRequest) -> ConfirmRestoreResponse;
+        confirm_restore(ConfirmRestoreRequest) -> ConfirmRestoreResponse in rights;
         put_retention(PutRetentionRequest) -> PutRetentionResponse = put(caller, body);
         list_retentions(ListRetentionsRequest) -> ListRetentionsResponse = list(caller, body);
         list_tenants(ListTenantsRequest) -> ListTenantsResponse = tenants(caller, body);

@@ -15,6 +15,7 @@ use eunoe_proto::rights::export_subject_response::Item;
 use eunoe_proto::rights::hold_service_server::HoldService;
 use eunoe_proto::rights::rectify_message_request::Message;
 use eunoe_proto::rights::subject_service_server::SubjectService;
+use eunoe_rights::cases;
 use eunoe_rights::requests::RequestService;
 use eunoe_rights::subjects::RightsService;
 use eunoe_rights::subjects::export::stream::ExportItem;
@@ -31,6 +32,7 @@ use crate::tls::ClientIdentity;
 #[derive(Clone)]
 pub struct Rights {
     service: Arc<RightsService>,
+    cases: Arc<cases::CaseService>,
     chat: Arc<ChatService>,
     requests: Arc<RequestService>,
     faults: Faults,
@@ -41,6 +43,7 @@ impl Rights {
     pub fn new(node: &Services, faults: Faults) -> Self {
         Self {
             service: Arc::clone(&node.rights),
+            cases: Arc::clone(&node.cases),
             chat: Arc::clone(&node.chat),
             requests: Arc::clone(&node.requests),
             faults,
@@ -190,7 +193,7 @@ impl Rights {
         };
         let caller = auth::accessor(&caller);
         let edit = convert::edited(&self.service.rectify(&tenant, &caller, rectification).await?);
-        self.service
+        self.cases
             .note_step(&tenant, &body.case_id, &caller, CaseStepKind::Rectified)
             .await?;
         Ok(proto::RectifyMessageResponse { edit: Some(edit) })
@@ -206,7 +209,7 @@ impl Rights {
         let accessor = auth::accessor(&caller);
         let person = caller.subject.filter(|_| caller.by_token);
         let response = self.service.close_case(&tenant, body, person).await?;
-        self.service
+        self.cases
             .note_step(&tenant, &id, &accessor, CaseStepKind::Closed)
             .await?;
         Ok(response)
@@ -221,11 +224,11 @@ impl Rights {
         let tenant = tenant_for(&caller, &body.tenant, Some(&body.subject))?;
         let caller = auth::accessor(&caller);
         let response = match caller.role == Role::Subject {
-            true => Box::pin(self.service.open_own_case(&tenant, body)).await?,
-            false => self.service.open_case(&tenant, body).await?,
+            true => Box::pin(self.cases.open_own_case(&tenant, body)).await?,
+            false => self.cases.open_case(&tenant, body).await?,
         };
         let id = response.case.as_ref().map_or("", |case| case.id.as_str());
-        self.service
+        self.cases
             .note_step(&tenant, id, &caller, CaseStepKind::Opened)
             .await?;
         Ok(response)
@@ -239,8 +242,8 @@ impl Rights {
         let tenant = auth::tenant(&caller, &body.tenant)?;
         let caller = auth::accessor(&caller);
         let id = body.case_id.clone();
-        let response = self.service.extend_case(&tenant, body).await?;
-        self.service
+        let response = self.cases.extend_case(&tenant, body).await?;
+        self.cases
             .note_step(&tenant, &id, &caller, CaseStepKind::Extended)
             .await?;
         Ok(response)
@@ -255,7 +258,7 @@ impl Rights {
         let id = body.case_id.clone();
         let caller = auth::accessor(&caller);
         let response = self.service.restrict_subject(&tenant, body, &caller).await?;
-        self.service
+        self.cases
             .note_step(&tenant, &id, &caller, CaseStepKind::Restricted)
             .await?;
         Ok(response)
@@ -307,11 +310,11 @@ service! {
 service! {
     CaseService, for Rights {
         open_case(OpenCaseRequest) -> OpenCaseResponse = open(caller, body);
-        set_file_number(SetFileNumberRequest) -> SetFileNumberResponse;
-        get_case(GetCaseRequest) -> GetCaseResponse;
-        confirm_identity(ConfirmIdentityRequest, accessor) -> ConfirmIdentityResponse;
+        set_file_number(SetFileNumberRequest) -> SetFileNumberResponse in cases;
+        get_case(GetCaseRequest) -> GetCaseResponse in cases;
+        confirm_identity(ConfirmIdentityRequest, accessor) -> ConfirmIdentityResponse in cases;
         extend_case(ExtendCaseRequest) -> ExtendCaseResponse = extend(caller, body);
-        list_cases(ListCasesRequest) -> ListCasesResponse;
+        list_cases(ListCasesRequest) -> ListCasesResponse in cases;
         close_case(CloseCaseRequest) -> CloseCaseResponse = close(caller, body);
     }
 }

@@ -34,13 +34,14 @@ pub(super) fn tenant_for(
 ///
 /// * `method(Request) -> Response;` checks the tenant and calls the method of the same name on the field
 ///   `service`. `Request.field` marks the field that names a person, and `, accessor` passes the caller too.
+///   `Response in field` calls another field.
 /// * `method(Request) -> Response = handler(caller, body);` calls a method of the type itself, which lists the
 ///   arguments that it takes. It checks the tenant.
 macro_rules! service {
     (
         $service:path, for $type:ty {$(
             $method:ident($request:tt $(.$subject:ident)? $(, $describe:ident)?) -> $response:tt
-                $(as $stream:ident)? $(= $handler:ident $arguments:tt)?;
+                $(as $stream:ident)? $(in $field:ident)? $(= $handler:ident $arguments:tt)?;
         )*}
     ) => {
         impl $service for $type {$(
@@ -67,7 +68,8 @@ macro_rules! service {
                                 written.await?;
                             }
                             service!(
-                                @call this, _caller, _body, $method[$($subject)?][$($describe)?] $($handler $arguments)?
+                                @call this, _caller, _body, $method[$($subject)?][$($describe)?][$($field)?]
+                                $($handler $arguments)?
                             )
                         };
                         let response: tonic::Response<service!(@response $response)> =
@@ -87,12 +89,18 @@ macro_rules! service {
     (@request $message:ident) => { proto::$message };
     (@response [$message:ident]) => { $crate::grpc::service::ResponseStream<proto::$message> };
     (@response $message:ident) => { proto::$message };
-    (@call $this:ident, $caller:ident, $body:ident, $method:ident[$($subject:ident)?][$($describe:ident)?]) => {{
+    (@call $this:ident, $caller:ident, $body:ident, $method:ident $subject:tt $describe:tt []) => {
+        service!(@call $this, $caller, $body, $method $subject $describe [service])
+    };
+    (
+        @call $this:ident, $caller:ident, $body:ident,
+        $method:ident[$($subject:ident)?][$($describe:ident)?][$field:ident]
+    ) => {{
         let subject = None $(.or(Some($body.$subject.as_str())))?;
         let tenant = $crate::grpc::service::tenant_for(&$caller, &$body.tenant, subject)?;
-        $this.service.$method(&tenant, $body $(, &$crate::grpc::auth::$describe(&$caller))?).await
+        $this.$field.$method(&tenant, $body $(, &$crate::grpc::auth::$describe(&$caller))?).await
     }};
-    (@call $this:ident, $caller:ident, $body:ident, $method:ident[][] $handler:ident($($argument:ident),*)) => {
+    (@call $this:ident, $caller:ident, $body:ident, $method:ident[][][] $handler:ident($($argument:ident),*)) => {
         $this.$handler($(service!(@argument $argument, $caller, $body)),*).await
     };
     (@argument caller, $caller:ident, $body:ident) => { $caller };

@@ -15,7 +15,7 @@ use eunoe_core::{StateView, control};
 use eunoe_node::node::Node;
 use eunoe_raft::{GroupStatus, RaftNode};
 use eunoe_rights::accountability::breach::deadline::earliest_deadline;
-use eunoe_rights::subjects::cases::deadline::overdue_cases;
+use eunoe_rights::cases::deadline::overdue_cases;
 use eunoe_store::{LogEngine as _, LogStats, RocksStates, SegmentLog};
 use eunoe_types::{Fault, GroupId, NodeId};
 use tokio::time::Instant;

@@ -278,13 +278,8 @@ async fn client_service(
     let rights = Rights::new(&node, shared.faults.clone());
     let erasures = Erasures::new(&node, Arc::clone(&audit), shared.faults.clone());
     let erasures = ErasureServiceServer::new(erasures).max_decoding_message_size(REQUEST_BYTES_MAX);
-    let policies = PolicyServiceServer::new(Policies::new(
-        node.rights,
-        node.retention,
-        node.usage,
-        shared.faults.clone(),
-    ))
-    .max_decoding_message_size(REQUEST_BYTES_MAX);
+    let policies = PolicyServiceServer::new(Policies::new(&node, shared.faults.clone()))
+        .max_decoding_message_size(REQUEST_BYTES_MAX);
     let accountability = Accountability::new(node.accountability, Arc::clone(&audit), shared.faults.clone());
     let desk = DeskServiceServer::new(Desk::new(
         node.desk,

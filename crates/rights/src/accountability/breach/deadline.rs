@@ -4,7 +4,7 @@ use eunoe_core::StateView;
 use eunoe_core::record::{self, Collection, RecordName};
 use eunoe_types::{Fault, Kid, TimeMs};
 
-use crate::subjects::cases::deadline::parse;
+use crate::cases::deadline::parse;
 
 /// The time from awareness to the deadline.
 pub(super) const PERIOD_MS: u64 = 72 * 3_600_000;

@@ -234,7 +234,7 @@ impl AccountabilityService {
     async fn was_ever_recipient(&self, tenant: Kid, name: &str) -> ApiResult<bool> {
         for version in (1..=self.gate.policy_of(tenant)?.version).rev() {
             if self
-                .rights
+                .policies
                 .policy_version(tenant, version)?
                 .recipients
                 .iter()

@@ -190,7 +190,7 @@ impl AccountabilityService {
         let since = breach
             .since_time
             .filter(|_| breach.scope() != BreachScope::Recipient);
-        let since = stored_time(since).max(self.rights.gaps_start(tenant)?);
+        let since = stored_time(since).max(self.policies.gaps_start(tenant)?);
         Ok(flushed.gaps(since, breach.until_time.map(|_| stored_time(breach.until_time))))
     }
 
@@ -213,7 +213,7 @@ impl AccountabilityService {
         let oldest = oldest
             .first()
             .map_or(TimeMs(0), |key| TimeMs(0).after_days(key.bucket.day.0));
-        let start = stored_time(self.rights.policy_version(tenant, 1)?.put_time).max(oldest);
+        let start = stored_time(self.policies.policy_version(tenant, 1)?.put_time).max(oldest);
         let mut gaps = Vec::new();
         if breach.scope() == BreachScope::Recipient {
             gaps.push(format!(

@@ -26,7 +26,7 @@ use super::transfer;
 use crate::accountability::AccountabilityService;
 use crate::notifier::erasures::Readiness;
 use crate::notifier::item::{Outbox, notification_id, position};
-use crate::subjects::family::stored_kid;
+use crate::stored::stored_kid;
 
 /// Maximum notifications per page or acknowledgement.
 pub(super) const PAGE_MAX: usize = 200;

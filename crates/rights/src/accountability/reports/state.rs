@@ -9,7 +9,7 @@ use eunoe_proto::policy::{ProcessingPolicy, Purpose, Retention};
 use eunoe_types::{Fault, Kid, TimeMs, limits};
 
 use crate::accountability::AccountabilityService;
-use crate::subjects::cases::deadline::parse;
+use crate::cases::deadline::parse;
 
 /// A tenant's state at one time.
 #[derive(Default)]
@@ -41,7 +41,11 @@ impl AccountabilityService {
             .iter()
             .filter(|it| it.kind() == DocumentKind::Dpia && it.valid && it.policy_version > 0)
         {
-            assessed.extend(self.rights.policy_version(tenant, dpia.policy_version)?.purposes);
+            assessed.extend(
+                self.policies
+                    .policy_version(tenant, dpia.policy_version)?
+                    .purposes,
+            );
         }
         let now = stored_time(self.context.now());
         let breaches = self.breaches(tenant)?;

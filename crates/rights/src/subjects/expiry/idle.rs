@@ -11,8 +11,9 @@ use eunoe_types::{ConversationId, Kid, Seq, TimeMs};
 use futures::future::join_all;
 
 use super::schedule::NEXT_PASS;
-use super::{has_passed, unless_fault};
+use super::unless_fault;
 use crate::clearance::{Cause, Clearance};
+use crate::policy::has_passed;
 use crate::subjects::RightsService;
 
 /// Number of idle conversations that are collected before they are closed.
@@ -118,7 +119,7 @@ impl RightsService {
         let Some(head) = head.filter(|head| head.last_seq == seq) else {
             return Ok(());
         };
-        let days = self.expiry_at(tenant, now)?.idle_days;
+        let days = self.policies.expiry_at(tenant, now)?.idle_days;
         if !self.is_idle(Candidate { days, ..it }, &head, now).await? {
             return Ok(());
         }

@@ -9,8 +9,9 @@ use eunoe_crypto::KeyKind;
 use eunoe_proto::record::Unused;
 use eunoe_types::{ErasureId, Kid, TimeMs};
 
-use super::{PAGE, has_passed};
+use super::PAGE;
 use crate::clearance::{Cause, Clearance};
+use crate::policy::has_passed;
 use crate::subjects::RightsService;
 use crate::subjects::erasing::Order;
 use crate::subjects::inventory::{self, Owner, Purpose};
@@ -72,7 +73,7 @@ impl RightsService {
         let groups = &self.context.groups;
         if !has_passed(
             TimeMs(mark.since_ms),
-            self.expiry_at(tenant, now)?.visitor_days,
+            self.policies.expiry_at(tenant, now)?.visitor_days,
             now,
         ) {
             return Ok(());

@@ -41,7 +41,7 @@ impl Export {
         .await?;
         self.send_accesses().await?;
         self.send_all(Collection::CaseText, |it: Opened<Case>| {
-            let case = self.rights.case_with_id(self.subject.tenant, &it.name.id)?;
+            let case = self.rights.cases.case_with_id(self.subject.tenant, &it.name.id)?;
             // The reviewer is another person.
             let reviewer = String::new();
             Ok(case.map(|case| Item::Case(Case { reviewer, ..case })))
@@ -74,7 +74,7 @@ impl Export {
         }
         let flushed = self.rights.ledger.flush_all_ledgers().await?;
         self.summary.accesses_unconfirmed = !flushed.unconfirmed.is_empty();
-        Ok(flushed.gaps(self.rights.gaps_start(self.subject.tenant)?, None))
+        Ok(flushed.gaps(self.rights.policies.gaps_start(self.subject.tenant)?, None))
     }
 
     /// Sends the person's access ledger, without the readers' names.

@@ -20,8 +20,8 @@ use eunoe_types::{ErrorCode, Kid, Role, TenantId};
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tokio::sync::mpsc;
 
+use crate::cases::store::CaseOf;
 use crate::subjects::RightsService;
-use crate::subjects::cases::store::CaseOf;
 
 /// Number of items that wait for a slow caller.
 const BUFFER: usize = 8;
@@ -82,7 +82,7 @@ impl RightsService {
         let permit = self.transfers.acquire(tenant, &reader)?;
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
         if caller.role == Role::Dpo {
-            self.require_identity(&subject, &request.case_id)?;
+            self.cases.require_identity(&subject, &request.case_id)?;
         }
         let rules = self.gate.rules(subject.tenant)?;
         if rules.unconfirmed_since.is_some() {
@@ -93,7 +93,7 @@ impl RightsService {
         if own.is_empty() {
             return Err(ApiError::erased());
         }
-        let case = self.case_of(&subject, Reach::Owned, &request.case_id)?;
+        let case = self.cases.case_of(&subject, Reach::Owned, &request.case_id)?;
         if let Some(visit) = self.ledger.visit(tenant, caller, Object::Export, "").await? {
             self.ledger.store_reads(&[(visit, own.clone())]).await?;
         }
@@ -171,19 +171,24 @@ impl Export {
             subject: self.subject.reference.clone(),
             portable: self.is_portable,
             time: rights.context.now(),
-            facts: Some(rights.facts(tenant, policy, |_| true)?),
+            facts: Some(rights.policies.facts(tenant, policy, |_| true)?),
             status: Some(rights.subject_status(tenant, self.subject.kid()?)?),
         };
         self.send_record(Item::Header(header)).await?;
         self.send_records().await?;
         self.send_conversations().await?;
-        retry_conflicts(|| rights.note_action(&self.case)).await?;
+        retry_conflicts(|| rights.cases.note_action(&self.case)).await?;
         let step = CaseStep {
             kind: CaseStepKind::Exported.into(),
             ..CaseStep::default()
         };
-        Box::pin(rights.note_in_cases(tenant, &self.own, Some((&self.subject.tenant_id, caller)), step))
-            .await?;
+        Box::pin(rights.cases.note_in_cases(
+            tenant,
+            &self.own,
+            Some((&self.subject.tenant_id, caller)),
+            step,
+        ))
+        .await?;
         // The summary claims that the export is complete, so every acknowledged erasure must be known.
         rights.context.keys.barrier().await?;
         self.send_record(Item::Summary(self.summary)).await

@@ -172,9 +172,13 @@ impl Calls {
             })],
         });
         let request = request!(policy::PutProcessingPolicyRequest { policy: Some(policy) });
-        Box::pin(self.services.rights.put_processing_policy(&self.tenant, request))
-            .await
-            .map(drop)
+        Box::pin(
+            self.services
+                .policies
+                .put_processing_policy(&self.tenant, request),
+        )
+        .await
+        .map(drop)
     }
 
     /// Performs an operation on what `id` names, and returns the id of what it concerns.

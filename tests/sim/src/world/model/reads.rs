@@ -129,7 +129,7 @@ impl Calls {
     pub(super) async fn open_cases(&self) -> ApiResult<Vec<String>> {
         let listed = self
             .services
-            .rights
+            .cases
             .list_cases(&self.tenant, Default::default())
             .await?;
         Ok(listed.cases.into_iter().map(|it| it.id).collect())
@@ -137,7 +137,7 @@ impl Calls {
 
     pub(super) async fn steps(&self, case_id: String) -> ApiResult<Vec<rights::CaseStep>> {
         let request = request!(rights::GetCaseRequest { case_id });
-        Ok(self.services.rights.get_case(&self.tenant, request).await?.steps)
+        Ok(self.services.cases.get_case(&self.tenant, request).await?.steps)
     }
 
     /// Pulls and acknowledges the recipient's notifications.

@@ -111,7 +111,7 @@ impl Case {
         let by = &caller::Caller::PLATFORM;
         match act {
             Act::PutPolicy => {
-                drop(Box::pin(services.rights.put_processing_policy(tenant, policy_request())).await?)
+                drop(Box::pin(services.policies.put_processing_policy(tenant, policy_request())).await?)
             }
             Act::Create => Box::pin(self.create(services, tenant)).await?,
             Act::ShowNotice => {

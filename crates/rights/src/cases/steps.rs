@@ -17,9 +17,9 @@ use eunoe_proto::rights::{
 use eunoe_types::{Fault, Kid, Role, TenantId};
 use prost::Message as _;
 
+use super::CaseService;
 use super::store::{StoredCase, case_closed};
 use crate::clearance::obstacles::open_cases;
-use crate::subjects::RightsService;
 
 /// The number of steps after which a new one replaces the last of its kind.
 const STEPS_MAX: usize = 64;
@@ -70,7 +70,7 @@ fn add(steps: &mut Vec<StoredStep>, new: StoredStep) -> bool {
     true
 }
 
-impl RightsService {
+impl CaseService {
     /// Returns a case with its steps.
     pub async fn get_case(&self, tenant: &TenantId, request: GetCaseRequest) -> ApiResult<GetCaseResponse> {
         let tenant = self.context.start_call(tenant).await?;
@@ -184,7 +184,7 @@ impl RightsService {
     }
 
     /// Stores a step of all open cases of these people.
-    pub(in crate::subjects) async fn note_in_cases(
+    pub(crate) async fn note_in_cases(
         &self,
         tenant: Kid,
         people: &[Kid],

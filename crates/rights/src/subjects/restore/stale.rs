@@ -12,6 +12,7 @@ use eunoe_proto::rights::Attribute;
 use eunoe_types::{TenantId, limits};
 
 use crate::notifier::item::update_name;
+use crate::stored::fence_of;
 use crate::subjects::RightsService;
 use crate::subjects::attributes::loss_of;
 use crate::subjects::reinstate::reinstatement_of;
@@ -23,7 +24,7 @@ pub(in crate::subjects) async fn remove(
     tenant: &TenantId,
     journal: Journal<'_>,
 ) -> ApiResult<u64> {
-    let Some((_, erasure)) = rights.fence_of(journal.owner)? else {
+    let Some((_, erasure)) = fence_of(&rights.context, journal.owner)? else {
         let details = Box::pin(stale_details::remove(&rights.chat, journal)).await?;
         return Ok(details + Box::pin(remove_attributes(rights, tenant, journal)).await?);
     };

@@ -1,20 +1,55 @@
 //! Confirms a restore. The restored data may be older than the statuses, so the cleanup of every ended
 //! purpose runs again, and the journal is replayed.
 
+mod replay;
+pub(super) mod stale;
+
 use eunoe_chat::gate::permit;
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::{self, retry_conflicts};
+use eunoe_chat::wire::timestamp;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::RightsAction;
 use eunoe_core::record::Collection;
-use eunoe_proto::policy::{ConfirmRestoreRequest, ConfirmRestoreResponse};
+use eunoe_proto::policy::{
+    ConfirmRestoreRequest, ConfirmRestoreResponse, GetProcessingPolicyRequest, GetProcessingPolicyResponse,
+    ReferenceRule,
+};
 use eunoe_proto::rights::PurposeState;
 use eunoe_types::{Kid, TenantId};
 
 use crate::subjects::RightsService;
-use crate::subjects::scan::TenantRecords;
+use crate::tenant_records::TenantRecords;
 
 impl RightsService {
+    /// Returns a version of a tenant's policy, and its other settings.
+    pub async fn get_processing_policy(
+        &self,
+        tenant: &TenantId,
+        request: GetProcessingPolicyRequest,
+    ) -> ApiResult<GetProcessingPolicyResponse> {
+        let tenant_id = tenant;
+        let tenant = self.context.start_call(tenant).await?;
+        let rules = self.gate.rules(tenant)?;
+        let policy = match request.version {
+            0 => rules.settings.policy.clone(),
+            version => Some(self.policies.policy_version(tenant, version)?),
+        };
+        let lost_rectifications = match rules
+            .unconfirmed_since
+            .filter(|_| request.list_lost_rectifications)
+        {
+            Some(since) => Box::pin(self.lost_rectifications(tenant_id, tenant, since)).await?,
+            None => Vec::new(),
+        };
+        Ok(GetProcessingPolicyResponse {
+            policy,
+            reference_rule: rules.settings.reference_rule.max(ReferenceRule::Exact.into()),
+            unconfirmed_since: rules.unconfirmed_since.map(timestamp),
+            lost_rectifications,
+        })
+    }
+
     /// Ends the block that follows a restore. If this fails, the block stays and the call can be repeated.
     pub async fn confirm_restore(
         &self,

@@ -7,18 +7,18 @@ use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_proto::rights::CaseKind;
 use eunoe_types::{Kid, TimeMs};
 
-use super::Awaited;
+use super::CaseService;
+use super::awaited::Awaited;
 use super::store::reviewer_name;
-use crate::subjects::RightsService;
-use crate::subjects::expiry::has_passed;
-use crate::subjects::family::stored_kid;
+use crate::policy::has_passed;
+use crate::stored::stored_kid;
 
 /// Number of cases per command. Each has up to three records.
 const PAGE: usize = eunoe_types::limits::RECORD_WRITES_MAX / 3;
 
-impl RightsService {
+impl CaseService {
     /// Deletes a tenant's expired cases, unless their person is held or a status still waits for their outcome.
-    pub(in crate::subjects) async fn expire_cases(
+    pub(crate) async fn expire_cases(
         &self,
         tenant: Kid,
         awaited: &mut Option<Awaited>,
@@ -31,7 +31,7 @@ impl RightsService {
         loop {
             self.context.keys.barrier().await?;
             let page = records.rows(&prefix, after.as_ref(), PAGE)?;
-            let days = self.expiry_at(tenant, now)?.case_days;
+            let days = self.policies.expiry_at(tenant, now)?.case_days;
             let Some((last, _)) = page.last() else {
                 return Ok(());
             };

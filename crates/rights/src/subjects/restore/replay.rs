@@ -14,7 +14,7 @@ use eunoe_types::{ConversationId, Fault, Kid, MessageId, Seq, TenantId, TimeMs};
 
 use super::stale;
 use crate::subjects::RightsService;
-use crate::subjects::scan::TenantRecords;
+use crate::tenant_records::TenantRecords;
 
 /// Maximum lost rectifications that a response lists.
 const LISTED_MAX: usize = 1_000;

@@ -9,13 +9,13 @@ use eunoe_proto::record::Status;
 use eunoe_types::Kid;
 
 /// A position in a collection.
-pub(super) struct TenantRecords<'a> {
+pub(crate) struct TenantRecords<'a> {
     records: Records<'a>,
     rows: Rows,
 }
 
 impl<'a> TenantRecords<'a> {
-    pub(super) fn new(records: Records<'a>, tenant: Kid, collection: Collection) -> Self {
+    pub(crate) fn new(records: Records<'a>, tenant: Kid, collection: Collection) -> Self {
         Self {
             records,
             rows: Rows::new(tenant, collection),
@@ -23,12 +23,12 @@ impl<'a> TenantRecords<'a> {
     }
 
     /// Returns the next batch, which may be empty, without decrypting it. `None` after the last one.
-    pub(super) async fn next_rows(&mut self) -> ApiResult<Option<Vec<(RecordName, StoredRecord)>>> {
+    pub(crate) async fn next_rows(&mut self) -> ApiResult<Option<Vec<(RecordName, StoredRecord)>>> {
         self.rows.next(self.records.groups).await
     }
 
     /// Returns the next batch of the statuses of keys in use.
-    pub(super) async fn next_statuses(&mut self) -> ApiResult<Option<Vec<(Kid, Status)>>> {
+    pub(crate) async fn next_statuses(&mut self) -> ApiResult<Option<Vec<(Kid, Status)>>> {
         let Some(rows) = self.next_rows().await? else {
             return Ok(None);
         };

@@ -2,23 +2,22 @@
 
 use eunoe_chat::gate::permit::is_paused;
 use eunoe_chat::records::{retry_conflicts, unchanged};
-use eunoe_chat::wire::{bounded, stored_time, timestamp};
+use eunoe_chat::wire::{bounded, stored_time};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::clock::TOLERANCE_MS;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_core::{Capability, control};
 use eunoe_proto::policy::{
-    Expiry, GetProcessingPolicyRequest, GetProcessingPolicyResponse, ListTenantsResponse, Notice,
-    ProcessingPolicy, Purpose, PutProcessingPolicyRequest, PutProcessingPolicyResponse,
-    PutReferenceRuleRequest, PutReferenceRuleResponse, Recipient, ReferenceRule,
+    Expiry, ListTenantsResponse, Notice, ProcessingPolicy, Purpose, PutProcessingPolicyRequest,
+    PutProcessingPolicyResponse, PutReferenceRuleRequest, PutReferenceRuleResponse, Recipient, ReferenceRule,
 };
 use eunoe_proto::record::Settings;
 use eunoe_types::{ErrorCode, Kid, TenantId, TimeMs};
 
+use super::PolicyService;
 use super::validate::validate;
 use super::{floors, former};
-use crate::subjects::RightsService;
-use crate::subjects::scan::TenantRecords;
+use crate::tenant_records::TenantRecords;
 
 /// Maximum versions of a policy.
 const VERSIONS_MAX: u32 = 1_000;
@@ -99,7 +98,7 @@ fn replace(settings: &mut Settings, mut new: ProcessingPolicy) -> ApiResult<()> 
     Ok(())
 }
 
-impl RightsService {
+impl PolicyService {
     /// Replaces a tenant's policy. It binds every node when this returns.
     pub async fn put_processing_policy(
         &self,
@@ -228,34 +227,6 @@ impl RightsService {
                 .count() as u64;
         }
         Ok(count)
-    }
-
-    /// Returns a version of a tenant's policy, and its other settings.
-    pub async fn get_processing_policy(
-        &self,
-        tenant: &TenantId,
-        request: GetProcessingPolicyRequest,
-    ) -> ApiResult<GetProcessingPolicyResponse> {
-        let tenant_id = tenant;
-        let tenant = self.context.start_call(tenant).await?;
-        let rules = self.gate.rules(tenant)?;
-        let policy = match request.version {
-            0 => rules.settings.policy.clone(),
-            version => Some(self.policy_version(tenant, version)?),
-        };
-        let lost_rectifications = match rules
-            .unconfirmed_since
-            .filter(|_| request.list_lost_rectifications)
-        {
-            Some(since) => Box::pin(self.lost_rectifications(tenant_id, tenant, since)).await?,
-            None => Vec::new(),
-        };
-        Ok(GetProcessingPolicyResponse {
-            policy,
-            reference_rule: rules.settings.reference_rule.max(ReferenceRule::Exact.into()),
-            unconfirmed_since: rules.unconfirmed_since.map(timestamp),
-            lost_rectifications,
-        })
     }
 
     /// Returns a version of a tenant's policy from this node's state.

@@ -12,13 +12,13 @@ use eunoe_proto::record::CaseFacts;
 use eunoe_proto::rights::Case;
 use eunoe_types::{CaseId, Kid, Role, TenantId};
 
+use super::CaseService;
 use super::deadline::{deadline_name, end_of_months};
-use crate::subjects::RightsService;
-use crate::subjects::family::stored_kid;
+use crate::stored::{reference_of, stored_kid};
 
 /// A case as it was read.
-pub(super) struct StoredCase {
-    pub(super) case: Case,
+pub(crate) struct StoredCase {
+    pub(crate) case: Case,
     /// The person's key.
     pub(super) subject: Kid,
     /// The encoded steps.
@@ -31,7 +31,7 @@ pub(super) struct StoredCase {
 }
 
 /// The open case that a call names, if any, after the check that it is a case of the call's person.
-pub(in crate::subjects) struct CaseOf {
+pub(crate) struct CaseOf {
     tenant: Kid,
     id: Option<[u8; 16]>,
 }
@@ -73,9 +73,9 @@ impl StoredCase {
     }
 }
 
-impl RightsService {
+impl CaseService {
     /// Returns a case from this node's state.
-    pub(super) fn read_case(&self, tenant: Kid, id: [u8; 16]) -> ApiResult<Option<StoredCase>> {
+    pub(crate) fn read_case(&self, tenant: Kid, id: [u8; 16]) -> ApiResult<Option<StoredCase>> {
         let Some(facts) =
             self.context
                 .records()
@@ -113,7 +113,7 @@ impl RightsService {
     }
 
     /// Like [`read_case`](Self::read_case), for a case that a request names.
-    pub(super) fn named_case(&self, tenant: Kid, id: &str) -> ApiResult<StoredCase> {
+    pub(crate) fn named_case(&self, tenant: Kid, id: &str) -> ApiResult<StoredCase> {
         let stored = self.read_case(tenant, id16("case_id", id)?)?;
         stored.ok_or_else(|| ApiError::not_found("case_id", "no such case"))
     }
@@ -171,7 +171,7 @@ impl RightsService {
     }
 
     /// Like [`case_writes`](Self::case_writes), for a case that is being closed.
-    pub(super) async fn closing_writes(
+    pub(crate) async fn closing_writes(
         &self,
         tenant: &TenantId,
         stored: &mut StoredCase,
@@ -205,7 +205,7 @@ impl RightsService {
     }
 
     /// Completes a new case, adds the writes that store it to `writes`, and returns it.
-    pub(in crate::subjects) fn new_case(
+    pub(crate) fn new_case(
         &self,
         subject: &Subject,
         id: [u8; 16],
@@ -230,23 +230,19 @@ impl RightsService {
     }
 
     /// Returns the writes that give a case its reference, if it was opened while its person was fenced.
-    pub(in crate::subjects) async fn naming_writes(
-        &self,
-        tenant: Kid,
-        id: [u8; 16],
-    ) -> ApiResult<Vec<RecordWrite>> {
+    pub(crate) async fn naming_writes(&self, tenant: Kid, id: [u8; 16]) -> ApiResult<Vec<RecordWrite>> {
         let Some(mut stored) = self
             .read_case(tenant, id)?
             .filter(|it| it.case.subject.is_empty())
         else {
             return Ok(Vec::new());
         };
-        stored.case.subject = self.reference_of(stored.subject).await?;
+        stored.case.subject = reference_of(&self.context, &self.ledger, stored.subject).await?;
         self.case_writes(&stored)
     }
 
     /// Returns a case for a caller who named `subject`. A linked person's reference and texts are left out.
-    pub(in crate::subjects) fn case_seen_by(&self, subject: &Subject, id: &str) -> ApiResult<Case> {
+    pub(crate) fn case_seen_by(&self, subject: &Subject, id: &str) -> ApiResult<Case> {
         let stored = self.named_case(subject.tenant, id)?;
         Ok(
             match self
@@ -268,7 +264,7 @@ impl RightsService {
     }
 
     /// Returns the keys in use that the person of a case reaches.
-    pub(super) async fn keys_of_case(
+    pub(crate) async fn keys_of_case(
         &self,
         tenant: &TenantId,
         stored: &StoredCase,
@@ -290,12 +286,7 @@ impl RightsService {
     }
 
     /// Fails unless `id` is empty, or is an open case of a person within a reach.
-    pub(in crate::subjects) fn case_of(
-        &self,
-        subject: &Subject,
-        reach: Reach,
-        id: &str,
-    ) -> ApiResult<CaseOf> {
+    pub(crate) fn case_of(&self, subject: &Subject, reach: Reach, id: &str) -> ApiResult<CaseOf> {
         let tenant = subject.tenant;
         if id.is_empty() {
             return Ok(CaseOf { tenant, id: None });
@@ -315,7 +306,7 @@ impl RightsService {
     }
 
     /// Like [`case_of`](Self::case_of), for a call that names no person. It must concern one of the returned keys.
-    pub(in crate::subjects) async fn case_with_keys(
+    pub(crate) async fn case_with_keys(
         &self,
         tenant_id: &TenantId,
         tenant: Kid,
@@ -332,7 +323,7 @@ impl RightsService {
     }
 
     /// Returns the writes that record in a case that a call takes effect now, unless it was closed while the call ran.
-    pub(in crate::subjects) fn action_writes(&self, case: &CaseOf) -> ApiResult<Vec<RecordWrite>> {
+    pub(crate) fn action_writes(&self, case: &CaseOf) -> ApiResult<Vec<RecordWrite>> {
         let stored = case.id.map_or(Ok(None), |id| self.read_case(case.tenant, id))?;
         let Some(mut stored) = stored.filter(|it| it.case.close_time.is_none()) else {
             return Ok(Vec::new());
@@ -342,7 +333,7 @@ impl RightsService {
     }
 
     /// Records in a case that a call has taken effect.
-    pub(in crate::subjects) async fn note_action(&self, case: &CaseOf) -> ApiResult<()> {
+    pub(crate) async fn note_action(&self, case: &CaseOf) -> ApiResult<()> {
         if case.id.is_none() {
             return Ok(());
         }
@@ -355,7 +346,7 @@ impl RightsService {
 }
 
 /// The error for a change of a closed case.
-pub(super) fn case_closed() -> ApiError {
+pub(crate) fn case_closed() -> ApiError {
     ApiError {
         field: Some("case_id".into()),
         ..ApiError::precondition("CASE_CLOSED", "the case is closed")

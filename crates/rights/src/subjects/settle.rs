@@ -1,39 +1,28 @@
-//! Applies the outcome of a closed objection or review to the statuses that wait for it.
+//! Closes cases, and applies the outcome of an objection or a review to the statuses that wait for it.
 
-use std::collections::BTreeMap;
-
-use eunoe_chat::gate::subject::Subject;
+use eunoe_chat::gate::permit::is_based_on_consent;
+use eunoe_chat::gate::subject::{Subject, TEXT_BYTES_MAX};
+use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::Reach;
-use eunoe_chat::wire::id16;
+use eunoe_chat::wire::{bounded, id16};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::record::{Collection, RecordName, RecordWrite};
-use eunoe_proto::record::Status;
-use eunoe_proto::rights::{Case, CaseKind, CaseOutcome, PurposeDecision, PurposeState};
+use eunoe_core::record::{Collection, RecordWrite};
+use eunoe_proto::rights::{
+    Case, CaseKind, CaseOutcome, CloseCaseRequest, CloseCaseResponse, PurposeDecision, PurposeState,
+};
 use eunoe_types::sabotage::{self, Sabotage};
-use eunoe_types::{Kid, TenantId};
+use eunoe_types::{ErrorCode, Kid, TenantId};
 
-use super::store::StoredCase;
+use crate::cases::awaited::awaited;
+use crate::cases::store::{StoredCase, case_closed};
 use crate::subjects::RightsService;
 use crate::subjects::family::Family;
-use crate::subjects::scan::TenantRecords;
-
-/// The keys whose statuses waited for each case at one time. A case that is opened later is settled when it is closed.
-pub(in crate::subjects) type Awaited = BTreeMap<String, Vec<Kid>>;
+use crate::tenant_records::TenantRecords;
 
 /// The error for an attempt to overrule an objection that the controller must obey.
-pub(super) fn objection_binding() -> ApiError {
+fn objection_binding() -> ApiError {
     let message = "an objection to marketing or to a purpose that is based on consent cannot be overruled";
     ApiError::precondition("OBJECTION_BINDING", message)
-}
-
-/// Returns the id and the purpose of each case whose outcome a status waits for. A review has no purpose.
-fn awaited(status: &Status) -> impl Iterator<Item = (&str, &str)> {
-    let decisions = status.purposes.iter().filter_map(|entry| entry.decision.as_ref());
-    let objections = decisions.filter(|it| it.state() == PurposeState::Objected);
-    let cases = objections.map(|it| (it.case_id.as_str(), it.purpose.as_str()));
-    cases
-        .chain([(status.review_case_id.as_str(), "")])
-        .filter(|(id, _)| !id.is_empty())
 }
 
 /// Ends a review. The person may have requested another one under a reference that was linked later.
@@ -49,8 +38,80 @@ fn settle_review(family: &mut Family, id: &str) {
 }
 
 impl RightsService {
+    /// Closes a case. `person` is the caller, if a token names one.
+    pub async fn close_case(
+        &self,
+        tenant: &TenantId,
+        request: CloseCaseRequest,
+        person: Option<String>,
+    ) -> ApiResult<CloseCaseResponse> {
+        if request.outcome() == CaseOutcome::Unspecified {
+            return Err(ApiError::invalid("outcome", "must be a known outcome"));
+        }
+        let needs_ground = request.outcome() == CaseOutcome::Refused;
+        bounded(
+            "ground",
+            request.ground.trim(),
+            needs_ground.into(),
+            TEXT_BYTES_MAX,
+        )?;
+        let case = retry_conflicts(|| self.try_close_case(tenant, &request, person.as_deref())).await?;
+        if request.outcome() == CaseOutcome::Refused {
+            // Nodes verify the case's privacy links without a barrier.
+            self.context
+                .propagate_fences()
+                .await
+                .map_err(ApiError::after_the_effect)?;
+        }
+        Ok(CloseCaseResponse { case: Some(case) })
+    }
+
+    async fn try_close_case(
+        &self,
+        tenant_id: &TenantId,
+        request: &CloseCaseRequest,
+        person: Option<&str>,
+    ) -> ApiResult<Case> {
+        let tenant = self.context.start_call(tenant_id).await?;
+        let mut stored = self.cases.named_case(tenant, &request.case_id)?;
+        let case = &mut stored.case;
+        if case.kind() == CaseKind::Review {
+            let message = "a review must be closed by a person: use a token that names the reviewer";
+            let refusal = || ApiError::new(ErrorCode::PermissionDenied, "PERSON_REQUIRED", message);
+            let reviewer = person.ok_or_else(refusal)?;
+            if case.close_time.is_none() {
+                reviewer.clone_into(&mut case.reviewer);
+            }
+        }
+        if case.close_time.is_some() {
+            if case.outcome != request.outcome {
+                return Err(case_closed());
+            }
+            self.store_closed(tenant_id, tenant, &stored, Vec::new()).await?;
+            return Ok(stored.case);
+        }
+        let is_binding = self
+            .gate
+            .rules(tenant)?
+            .purpose(&case.purpose)
+            .is_some_and(is_based_on_consent);
+        if is_binding && request.outcome() == CaseOutcome::Refused {
+            return Err(objection_binding());
+        }
+        case.close_time = self.context.now();
+        case.outcome = request.outcome;
+        request.ground.trim().clone_into(&mut case.ground);
+        if case.subject.is_empty() {
+            // Texts were erased with the person, and new ones are not stored.
+            (case.ground, case.reviewer) = Default::default();
+        }
+        let writes = Box::pin(self.cases.closing_writes(tenant_id, &mut stored)).await?;
+        self.store_closed(tenant_id, tenant, &stored, writes).await?;
+        Ok(stored.case)
+    }
+
     /// Stores the writes that close a case, together with its effect. Without writes, it repeats the effect.
-    pub(super) async fn store_closed(
+    async fn store_closed(
         &self,
         tenant_id: &TenantId,
         tenant: Kid,
@@ -95,7 +156,7 @@ impl RightsService {
             return Ok(Vec::new());
         }
         if !case.subject.is_empty() {
-            return self.keys_of_case(tenant_id, stored, Reach::Named).await;
+            return self.cases.keys_of_case(tenant_id, stored, Reach::Named).await;
         }
         // The links of an erased visitor are erased too, but the person still waits.
         let mut statuses = TenantRecords::new(self.context.records(), tenant, Collection::Status);
@@ -111,37 +172,6 @@ impl RightsService {
             kids.extend(waiting.map(|(kid, _)| *kid));
         }
         Ok(kids)
-    }
-
-    /// Returns whether a status waits for the outcome of a closed case. Without `known`, it reads all statuses.
-    pub(super) async fn is_awaited(
-        &self,
-        tenant: Kid,
-        id: &str,
-        known: &mut Option<Awaited>,
-    ) -> ApiResult<bool> {
-        let records = self.context.records();
-        if known.is_none() {
-            let mut statuses = TenantRecords::new(records, tenant, Collection::Status);
-            let mut found = Awaited::new();
-            while let Some(page) = statuses.next_statuses().await? {
-                for (kid, status) in &page {
-                    awaited(status).for_each(|(id, _)| found.entry(id.to_owned()).or_default().push(*kid));
-                }
-            }
-            *known = Some(found);
-        }
-        let kids = known.as_ref().and_then(|known| known.get(id));
-        for kid in Reach::Linked
-            .of(records.groups, kids.map_or(&[], Vec::as_slice))?
-            .in_use
-        {
-            let status = records.get::<Status>(&RecordName::new(Collection::Status, kid, []))?;
-            if status.is_some_and(|status| awaited(&status.value).any(|(other, _)| other == id)) {
-                return Ok(true);
-            }
-        }
-        Ok(false)
     }
 
     /// Applies a closed case to a person's statuses. Returns the decision, if it makes one.
@@ -175,18 +205,14 @@ impl RightsService {
     }
 
     /// Applies the cases that were closed without reaching these statuses, and stores whatever has changed in them.
-    pub(in crate::subjects) async fn settle_closed(
-        &self,
-        tenant_id: &TenantId,
-        mut family: Family,
-    ) -> ApiResult<()> {
+    pub(super) async fn settle_closed(&self, tenant_id: &TenantId, mut family: Family) -> ApiResult<()> {
         let awaited = family.members.iter().flat_map(|member| awaited(&member.status));
         let awaited: Vec<_> = awaited
             .map(|(id, purpose)| (id.to_owned(), purpose.to_owned()))
             .collect();
         let mut decisions = Vec::new();
         for (id, purpose) in awaited {
-            let case = match self.read_case(family.tenant, id16("case_id", &id)?)? {
+            let case = match self.cases.read_case(family.tenant, id16("case_id", &id)?)? {
                 Some(stored) if stored.case.close_time.is_none() => continue,
                 Some(stored) => stored.case,
                 // Only a closed case is ever deleted. Its outcome is unknown, so no data is removed for it.

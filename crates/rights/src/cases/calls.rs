@@ -1,6 +1,5 @@
-//! Opens, numbers, extends, closes and lists cases.
+//! Opens, numbers, extends and lists cases.
 
-use eunoe_chat::gate::permit::is_based_on_consent;
 use eunoe_chat::gate::subject::{ID_BYTES, Subject, TEXT_BYTES_MAX};
 use eunoe_chat::page_token::{decode_token, encode_token};
 use eunoe_chat::records::retry_conflicts;
@@ -10,17 +9,16 @@ use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::rights::{
-    Case, CaseKind, CaseOutcome, CaseStep, CaseStepKind, CloseCaseRequest, CloseCaseResponse,
-    ExtendCaseRequest, ExtendCaseResponse, ListCasesRequest, ListCasesResponse, OpenCaseRequest,
-    OpenCaseResponse, SetFileNumberRequest, SetFileNumberResponse,
+    Case, CaseKind, CaseStep, CaseStepKind, ExtendCaseRequest, ExtendCaseResponse, ListCasesRequest,
+    ListCasesResponse, OpenCaseRequest, OpenCaseResponse, SetFileNumberRequest, SetFileNumberResponse,
 };
 use eunoe_types::{CaseId, ErrorCode, TenantId, TimeMs};
 
+use super::CaseService;
 use super::deadline::{self, end_of_months};
-use super::settle::objection_binding;
 use super::store::case_closed;
 use crate::cascade::survey;
-use crate::subjects::RightsService;
+use crate::stored::{deferred_id, fence_of};
 
 /// Maximum cases per page, which keeps a page of the longest texts below 3 MiB.
 const PAGE_MAX: usize = 200;
@@ -45,7 +43,7 @@ fn check_kind_and_note(request: &OpenCaseRequest) -> ApiResult<()> {
     bounded("note", &request.note, 0, TEXT_BYTES_MAX)
 }
 
-impl RightsService {
+impl CaseService {
     /// Opens a case.
     pub async fn open_case(
         &self,
@@ -155,9 +153,8 @@ impl RightsService {
             subject.current_key(),
             self.gate.keys(subject, Reach::Named)?.fenced.last(),
         ) {
-            (Some(kid), _) => self.deferred_id(subject.tenant, kid)?,
-            (None, Some(kid)) => self
-                .fence_of(*kid)?
+            (Some(kid), _) => deferred_id(&self.context, subject.tenant, kid)?,
+            (None, Some(kid)) => fence_of(&self.context, *kid)?
                 .filter(|(_, row)| row.is_waiting())
                 .map(|(id, _)| id),
             (None, None) => None,
@@ -282,78 +279,6 @@ impl RightsService {
             .records()
             .write_binding(tenant, self.case_writes(&stored)?)
             .await?;
-        Ok(stored.case)
-    }
-
-    /// Closes a case. `person` is the caller, if a token names one.
-    pub async fn close_case(
-        &self,
-        tenant: &TenantId,
-        request: CloseCaseRequest,
-        person: Option<String>,
-    ) -> ApiResult<CloseCaseResponse> {
-        if request.outcome() == CaseOutcome::Unspecified {
-            return Err(ApiError::invalid("outcome", "must be a known outcome"));
-        }
-        let needs_ground = request.outcome() == CaseOutcome::Refused;
-        bounded(
-            "ground",
-            request.ground.trim(),
-            needs_ground.into(),
-            TEXT_BYTES_MAX,
-        )?;
-        let case = retry_conflicts(|| self.try_close_case(tenant, &request, person.as_deref())).await?;
-        if request.outcome() == CaseOutcome::Refused {
-            // Nodes verify the case's privacy links without a barrier.
-            self.context
-                .propagate_fences()
-                .await
-                .map_err(ApiError::after_the_effect)?;
-        }
-        Ok(CloseCaseResponse { case: Some(case) })
-    }
-
-    async fn try_close_case(
-        &self,
-        tenant_id: &TenantId,
-        request: &CloseCaseRequest,
-        person: Option<&str>,
-    ) -> ApiResult<Case> {
-        let tenant = self.context.start_call(tenant_id).await?;
-        let mut stored = self.named_case(tenant, &request.case_id)?;
-        let case = &mut stored.case;
-        if case.kind() == CaseKind::Review {
-            let message = "a review must be closed by a person: use a token that names the reviewer";
-            let refusal = || ApiError::new(ErrorCode::PermissionDenied, "PERSON_REQUIRED", message);
-            let reviewer = person.ok_or_else(refusal)?;
-            if case.close_time.is_none() {
-                reviewer.clone_into(&mut case.reviewer);
-            }
-        }
-        if case.close_time.is_some() {
-            if case.outcome != request.outcome {
-                return Err(case_closed());
-            }
-            self.store_closed(tenant_id, tenant, &stored, Vec::new()).await?;
-            return Ok(stored.case);
-        }
-        let is_binding = self
-            .gate
-            .rules(tenant)?
-            .purpose(&case.purpose)
-            .is_some_and(is_based_on_consent);
-        if is_binding && request.outcome() == CaseOutcome::Refused {
-            return Err(objection_binding());
-        }
-        case.close_time = self.context.now();
-        case.outcome = request.outcome;
-        request.ground.trim().clone_into(&mut case.ground);
-        if case.subject.is_empty() {
-            // Texts were erased with the person, and new ones are not stored.
-            (case.ground, case.reviewer) = Default::default();
-        }
-        let writes = Box::pin(self.closing_writes(tenant_id, &mut stored)).await?;
-        self.store_closed(tenant_id, tenant, &stored, writes).await?;
         Ok(stored.case)
     }
 

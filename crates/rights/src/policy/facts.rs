@@ -9,9 +9,9 @@ use eunoe_proto::policy::{ProcessingPolicy, Purpose};
 use eunoe_proto::rights::ProcessingFacts;
 use eunoe_types::Kid;
 
-use crate::subjects::RightsService;
+use super::PolicyService;
 
-impl RightsService {
+impl PolicyService {
     /// Returns the facts for the selected purposes of a policy.
     pub(crate) fn facts(
         &self,
