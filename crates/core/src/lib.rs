@@ -10,6 +10,7 @@
 mod capability;
 pub mod control;
 pub mod data;
+mod encoding;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 pub mod invariant;

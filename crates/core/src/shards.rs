@@ -2,13 +2,20 @@
 //! group, whose id is the next one.
 
 use eunoe_types::limits::DATA_GROUPS_MAX;
-use eunoe_types::{DecodeError, Decoder, Encoder, GroupId, VirtualShard};
+use eunoe_types::{DecodeError, GroupId, VirtualShard};
+
+use crate::encoding::value;
 
 /// Consecutive shards, at least one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ShardRange {
     first: u8,
     last: u8,
+}
+
+value! {
+    ShardRange: |it, e| e.u8(it.first).u8(it.last),
+    |d| Self::new(d.u8()?, d.u8()?).ok_or(DecodeError::Range),
 }
 
 impl ShardRange {
@@ -60,14 +67,6 @@ impl ShardRange {
     pub fn halves(self) -> Option<(Self, Self)> {
         let middle = self.first.midpoint(self.last);
         Self::new(self.first, middle).zip(Self::new(middle.checked_add(1)?, self.last))
-    }
-
-    pub(crate) fn encode(self, e: &mut Encoder) {
-        e.u8(self.first).u8(self.last);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Self::new(d.u8()?, d.u8()?).ok_or(DecodeError::Range)
     }
 }
 

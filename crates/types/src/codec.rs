@@ -113,6 +113,11 @@ impl<'a> Decoder<'a> {
         Ok(self.fixed(1)?[0])
     }
 
+    /// Returns the next byte without reading it.
+    pub fn peek(&self) -> Result<u8, DecodeError> {
+        self.rest.first().copied().ok_or(DecodeError::Truncated)
+    }
+
     /// Reads a flag: a byte that is 0 or 1.
     pub fn flag(&mut self) -> Result<bool, DecodeError> {
         match self.u8()? {

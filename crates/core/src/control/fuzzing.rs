@@ -44,7 +44,7 @@ pub(crate) const FORMS: &[Form] = &[
     }),
     ("root row", |bytes| Ok(RootRow::decode(bytes)?.encode().into())),
     ("share keys row", |bytes| {
-        Ok(ShareKeys::decode_row(bytes)?.encode_row().into())
+        Ok(ShareKeys::decode(bytes)?.encode().into())
     }),
     ("returned row", |bytes| {
         Ok(ReinstatedRow::decode(bytes)?.encode().into())

@@ -1,8 +1,8 @@
 //! Replies and rejections of the control group, and the result type of its state transitions.
 
-use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, limits};
+use eunoe_types::{DecodeError, ErasureId, limits};
 
-use crate::FORMAT;
+use crate::encoding::{List, decode_whole, encode_whole, value, variants};
 
 /// The reply to one command.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,6 +22,27 @@ pub enum Reply {
     },
 }
 
+variants! {
+    Reply {
+        1 => Done,
+        2 => Keys(outcomes: List(limits::COMMAND_OPERATIONS_MAX)),
+        3 => Rejected(rejection),
+        4 => Erasure { id, created },
+    }
+}
+
+impl Reply {
+    /// Encodes the reply.
+    pub fn encode(&self) -> Vec<u8> {
+        encode_whole(self)
+    }
+
+    /// Decodes a reply.
+    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        decode_whole(bytes)
+    }
+}
+
 /// The outcome of creating one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyOutcome {
@@ -37,6 +58,17 @@ pub enum KeyOutcome {
     ParentErased,
     /// The bucket's day has expired under its class's rule, so its contents would be erased immediately.
     DayExpired,
+}
+
+variants! {
+    KeyOutcome {
+        1 => Created,
+        2 => Exists,
+        3 => Stale,
+        4 => Frozen,
+        5 => ParentErased,
+        6 => DayExpired,
+    }
 }
 
 /// Why a command had no effect. Deterministic, and the same on every replica.
@@ -140,6 +172,8 @@ pub enum Rejection {
     BadReplicas,
 }
 
+value! { Rejection: |it, e| e.u8(it.tag()), |d| Self::from_tag(d.u8()?) }
+
 impl Rejection {
     const ALL: &[(u8, Rejection)] = &[
         (1, Self::GenesisDone),
@@ -204,75 +238,6 @@ impl Rejection {
         found
             .map(|(_, rejection)| *rejection)
             .ok_or(DecodeError::UnknownTag(tag))
-    }
-}
-
-impl KeyOutcome {
-    fn tag(self) -> u8 {
-        match self {
-            Self::Created => 1,
-            Self::Exists => 2,
-            Self::Stale => 3,
-            Self::Frozen => 4,
-            Self::ParentErased => 5,
-            Self::DayExpired => 6,
-        }
-    }
-
-    fn from_tag(tag: u8) -> Result<Self, DecodeError> {
-        match tag {
-            1 => Ok(Self::Created),
-            2 => Ok(Self::Exists),
-            3 => Ok(Self::Stale),
-            4 => Ok(Self::Frozen),
-            5 => Ok(Self::ParentErased),
-            6 => Ok(Self::DayExpired),
-            unknown => Err(DecodeError::UnknownTag(unknown)),
-        }
-    }
-}
-
-impl Reply {
-    /// Encodes the reply.
-    pub fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::new();
-        e.u8(FORMAT);
-        match self {
-            Self::Done => {
-                e.u8(1);
-            }
-            Self::Keys(outcomes) => {
-                e.u8(2).varint(outcomes.len() as u64);
-                outcomes.iter().for_each(|outcome| {
-                    e.u8(outcome.tag());
-                });
-            }
-            Self::Rejected(rejection) => {
-                e.u8(3).u8(rejection.tag());
-            }
-            Self::Erasure { id, created } => {
-                e.u8(4).fixed(id.as_bytes()).u8(u8::from(*created));
-            }
-        }
-        e.finish()
-    }
-
-    /// Decodes a reply.
-    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        crate::known_format(&mut d)?;
-        let reply = match d.u8()? {
-            1 => Self::Done,
-            2 => Self::Keys(d.list(limits::COMMAND_OPERATIONS_MAX, |d| KeyOutcome::from_tag(d.u8()?))?),
-            3 => Self::Rejected(Rejection::from_tag(d.u8()?)?),
-            4 => Self::Erasure {
-                id: ErasureId(d.array()?),
-                created: d.flag()?,
-            },
-            unknown => return Err(DecodeError::UnknownTag(unknown)),
-        };
-        d.finish()?;
-        Ok(reply)
     }
 }
 

@@ -4,6 +4,7 @@ use eunoe_types::{
     BootId, Bucket, DecodeError, Decoder, Encoder, ErasureId, Incarnation, Kid, NodeId, Realm, TimeMs, limits,
 };
 
+use crate::encoding::{AtMost, fields, row, variants};
 use crate::{FORMAT, known_format, table};
 
 /// Maximum length of an address or site, in bytes.
@@ -50,6 +51,14 @@ pub enum NodeState {
     Removed,
 }
 
+variants! {
+    NodeState {
+        1 => Admitted,
+        2 => Removed,
+        3 => Leaving,
+    }
+}
+
 impl NodeState {
     /// Whether peers may communicate with the node.
     pub fn is_admitted(self) -> bool {
@@ -74,6 +83,17 @@ pub struct NodeRow {
     pub state: NodeState,
 }
 
+row! {
+    NodeRow {
+        id,
+        client_address: AtMost(ADDRESS_BYTES_MAX),
+        peer_address: AtMost(ADDRESS_BYTES_MAX),
+        spki_sha256,
+        site: AtMost(ADDRESS_BYTES_MAX),
+        state,
+    }
+}
+
 /// The lifecycle state of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyState {
@@ -91,6 +111,14 @@ pub enum KeyState {
         /// The last epoch whose root could unwrap it.
         epoch: u64,
     },
+}
+
+variants! {
+    KeyState {
+        1 => Active,
+        2 => Fenced { erasure, index },
+        3 => Erased { epoch },
+    }
 }
 
 /// The state of a key, indexed by kid.
@@ -112,6 +140,8 @@ pub struct KeyStateRow {
     /// For a bucket key: the bucket's class and day.
     pub bucket: Option<Bucket>,
 }
+
+row! { KeyStateRow { kind, state, parent, commit, key_commit, created_leaf, bucket } }
 
 impl GenesisRow {
     /// Whether this incarnation's state includes the effect of the control log entry at `index` in
@@ -186,125 +216,11 @@ impl NodeRow {
     pub(crate) fn key(id: NodeId) -> Vec<u8> {
         table::key(table::NODE, &[&id.0.to_be_bytes()])
     }
-
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(128);
-        self.encode_into(e.u8(FORMAT));
-        e.finish()
-    }
-
-    pub(crate) fn encode_into(&self, e: &mut Encoder) {
-        e.varint(self.id.0)
-            .text(&self.client_address)
-            .text(&self.peer_address)
-            .fixed(&self.spki_sha256);
-        e.text(&self.site).u8(match self.state {
-            NodeState::Admitted => 1,
-            NodeState::Removed => 2,
-            NodeState::Leaving => 3,
-        });
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self::decode_from(&mut d)?;
-        d.finish()?;
-        Ok(row)
-    }
-
-    pub(crate) fn decode_from(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        let bounded_text = |d: &mut Decoder<'_>| match d.text()? {
-            text if text.len() <= ADDRESS_BYTES_MAX => Ok(text.to_owned()),
-            _ => Err(DecodeError::Range),
-        };
-        Ok(Self {
-            id: NodeId(d.varint()?),
-            client_address: bounded_text(d)?,
-            peer_address: bounded_text(d)?,
-            spki_sha256: d.array()?,
-            site: bounded_text(d)?,
-            state: match d.u8()? {
-                1 => NodeState::Admitted,
-                2 => NodeState::Removed,
-                3 => NodeState::Leaving,
-                unknown => return Err(DecodeError::UnknownTag(unknown)),
-            },
-        })
-    }
 }
 
 impl KeyStateRow {
     pub(crate) fn key(kid: &Kid) -> Vec<u8> {
         table::key(table::KEY_STATE, &[kid.as_bytes()])
-    }
-
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(112);
-        e.u8(FORMAT).u8(self.kind);
-        match &self.state {
-            KeyState::Active => e.u8(1),
-            KeyState::Fenced { erasure, index } => e.u8(2).fixed(&erasure.0).varint(*index),
-            KeyState::Erased { epoch } => e.u8(3).varint(*epoch),
-        };
-        match &self.parent {
-            None => e.u8(0),
-            Some(parent) => e.u8(1).fixed(parent.as_bytes()),
-        };
-        e.fixed(&self.commit).fixed(&self.key_commit);
-        e.varint(self.created_leaf);
-        encode_bucket(&mut e, self.bucket);
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let kind = d.u8()?;
-        let state = match d.u8()? {
-            1 => KeyState::Active,
-            2 => KeyState::Fenced {
-                erasure: ErasureId(d.array()?),
-                index: d.varint()?,
-            },
-            3 => KeyState::Erased { epoch: d.varint()? },
-            unknown => return Err(DecodeError::UnknownTag(unknown)),
-        };
-        let row = Self {
-            kind,
-            state,
-            parent: optional_kid(&mut d)?,
-            commit: d.array()?,
-            key_commit: d.array()?,
-            created_leaf: d.varint()?,
-            bucket: optional_bucket(&mut d)?,
-        };
-        d.finish()?;
-        Ok(row)
-    }
-}
-
-/// Encodes an optional bucket.
-pub(super) fn encode_bucket(e: &mut Encoder, bucket: Option<Bucket>) {
-    match bucket {
-        None => drop(e.u8(0)),
-        Some(bucket) => bucket.encode(e.u8(1)),
-    }
-}
-
-pub(super) fn optional_bucket(d: &mut Decoder<'_>) -> Result<Option<Bucket>, DecodeError> {
-    Ok(match d.flag()? {
-        false => None,
-        true => Some(Bucket::decode(d)?),
-    })
-}
-
-/// Decodes an optional kid.
-pub(super) fn optional_kid(d: &mut Decoder<'_>) -> Result<Option<Kid>, DecodeError> {
-    match d.u8()? {
-        0 => Ok(None),
-        1 => Ok(Some(Kid(d.array()?))),
-        unknown => Err(DecodeError::UnknownTag(unknown)),
     }
 }
 
@@ -402,16 +318,4 @@ pub struct PageName {
     pub index: u32,
 }
 
-impl PageName {
-    pub(crate) fn encode(self, e: &mut Encoder) {
-        e.u8(self.tree).u8(self.level).varint(u64::from(self.index));
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            tree: d.u8()?,
-            level: d.u8()?,
-            index: d.varint_u32()?,
-        })
-    }
-}
+fields! { PageName { tree, level, index } }

@@ -3,6 +3,7 @@
 use eunoe_types::{DecodeError, Decoder, Encoder};
 
 use super::parent::row::Parent;
+use crate::encoding::Field;
 
 /// How an append differs from an ordinary one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -15,19 +16,16 @@ pub struct AppendOptions {
     pub parent: Option<Parent>,
 }
 
-impl AppendOptions {
-    const PRIVATE: u8 = 1;
-    const HAS_PARENT: u8 = 2;
-
-    pub(super) fn encode(self, e: &mut Encoder) {
+impl Field<'_> for AppendOptions {
+    fn put(&self, e: &mut Encoder) {
         let flags = u8::from(self.is_private) | self.parent.map_or(0, |_| Self::HAS_PARENT);
         e.u8(flags).u8(u8::from(self.is_backdated));
         if let Some(parent) = self.parent {
-            parent.encode(e);
+            parent.put(e);
         }
     }
 
-    pub(super) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+    fn take(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         let flags = d.u8()?;
         if flags > Self::PRIVATE | Self::HAS_PARENT {
             return Err(DecodeError::UnknownTag(flags));
@@ -36,8 +34,13 @@ impl AppendOptions {
             is_private: flags & Self::PRIVATE != 0,
             is_backdated: d.flag()?,
             parent: (flags & Self::HAS_PARENT != 0)
-                .then(|| Parent::decode(d))
+                .then(|| Parent::take(d))
                 .transpose()?,
         })
     }
+}
+
+impl AppendOptions {
+    const PRIVATE: u8 = 1;
+    const HAS_PARENT: u8 = 2;
 }

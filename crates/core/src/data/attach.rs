@@ -1,7 +1,7 @@
 //! Attachments: chunks are stored in order, a message then links the complete attachment, and unlinked
 //! uploads are dropped.
 
-use eunoe_types::{AttachmentId, ConversationId, DecodeError, Decoder, Encoder, Fault, Seq, TimeMs, limits};
+use eunoe_types::{AttachmentId, ConversationId, Fault, Seq, TimeMs, limits};
 
 use super::append::{key_set_numbers, uses_erased_key};
 use super::apply::Answer;
@@ -12,6 +12,7 @@ use super::query::{self, head};
 use super::reply::{Rejection, Reply, Stored};
 use super::row::{ConversationState, HeadRow};
 use crate::Txn;
+use crate::encoding::fields;
 
 /// Stores a chunk of an attachment that is being uploaded.
 #[derive(Clone, Debug, PartialEq)]
@@ -30,6 +31,8 @@ pub struct StoreChunk<'a> {
     pub section: Section<'a>,
 }
 
+fields! { StoreChunk<'a> { conversation, attachment, number, last, time, section } }
+
 /// Drops an upload, unless a message has linked it.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct DropUpload {
@@ -41,6 +44,8 @@ pub struct DropUpload {
     pub before: TimeMs,
 }
 
+fields! { DropUpload { conversation, attachment, before } }
+
 /// A message's reference to an attachment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AttachmentLink {
@@ -50,63 +55,7 @@ pub struct AttachmentLink {
     pub chunks: u32,
 }
 
-impl AttachmentLink {
-    pub(super) fn encode_all(all: &[Self], e: &mut Encoder) {
-        e.varint(all.len() as u64);
-        all.iter().for_each(|link| {
-            e.fixed(link.id.as_bytes()).varint(u64::from(link.chunks));
-        });
-    }
-
-    pub(super) fn decode_all(d: &mut Decoder<'_>) -> Result<Vec<Self>, DecodeError> {
-        let count = d.count(limits::PARTS_MAX)?;
-        let all = (0..count).map(|_| {
-            Ok::<_, DecodeError>(Self {
-                id: AttachmentId(d.array()?),
-                chunks: d.varint_u32()?,
-            })
-        });
-        all.collect()
-    }
-}
-
-impl<'a> StoreChunk<'a> {
-    pub(super) fn encode(&self, e: &mut Encoder) {
-        e.fixed(self.conversation.as_bytes())
-            .fixed(self.attachment.as_bytes())
-            .varint(u64::from(self.number))
-            .u8(u8::from(self.last))
-            .varint(self.time.0);
-        self.section.encode(e);
-    }
-
-    pub(super) fn decode(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            conversation: ConversationId(d.array()?),
-            attachment: AttachmentId(d.array()?),
-            number: d.varint_u32()?,
-            last: d.flag()?,
-            time: TimeMs(d.varint()?),
-            section: Section::decode(d)?,
-        })
-    }
-}
-
-impl DropUpload {
-    pub(super) fn encode(&self, e: &mut Encoder) {
-        e.fixed(self.conversation.as_bytes())
-            .fixed(self.attachment.as_bytes())
-            .varint(self.before.0);
-    }
-
-    pub(super) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            conversation: ConversationId(d.array()?),
-            attachment: AttachmentId(d.array()?),
-            before: TimeMs(d.varint()?),
-        })
-    }
-}
+fields! { AttachmentLink { id, chunks } }
 
 pub(super) fn store(txn: &mut Txn<'_>, chunk: &StoreChunk<'_>) -> Result<Answer, Fault> {
     let id = &chunk.conversation;

@@ -2,6 +2,7 @@
 
 use eunoe_types::{AttachmentId, ConversationId, DecodeError, Decoder, Encoder, Seq, TimeMs};
 
+use crate::encoding::{ZeroIsNone, row};
 use crate::{FORMAT, known_format, table};
 
 /// An attachment, complete or not.
@@ -16,6 +17,8 @@ pub struct AttachmentRow {
     /// The message that links it. An unlinked attachment is dropped after a while.
     pub message: Option<Seq>,
 }
+
+row! { AttachmentRow { key_set, chunks, complete, message: ZeroIsNone } }
 
 /// A chunk of an attachment.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,6 +36,8 @@ pub(super) struct UploadRow {
     pub(super) time: TimeMs,
 }
 
+row! { UploadRow { time } }
+
 impl AttachmentRow {
     /// Whether the attachment is known to end with this chunk.
     pub fn is_last(&self, number: u32) -> bool {
@@ -41,30 +46,6 @@ impl AttachmentRow {
 
     pub(super) fn key(conversation: &ConversationId, id: &AttachmentId) -> Vec<u8> {
         table::key(table::ATTACHMENT, &[conversation.as_bytes(), id.as_bytes()])
-    }
-
-    pub(super) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(12);
-        e.u8(FORMAT)
-            .varint(u64::from(self.key_set))
-            .varint(u64::from(self.chunks))
-            .u8(u8::from(self.complete));
-        // Messages are numbered from 1.
-        e.varint(self.message.map_or(0, |seq| seq.0));
-        e.finish()
-    }
-
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            key_set: d.varint_u32()?,
-            chunks: d.varint_u32()?,
-            complete: d.flag()?,
-            message: Some(Seq(d.varint()?)).filter(|seq| *seq != Seq(0)),
-        };
-        d.finish()?;
-        Ok(row)
     }
 }
 
@@ -99,21 +80,5 @@ impl ChunkRow {
 impl UploadRow {
     pub(super) fn key(conversation: &ConversationId, id: &AttachmentId) -> Vec<u8> {
         table::key(table::UPLOAD, &[conversation.as_bytes(), id.as_bytes()])
-    }
-
-    pub(super) fn encode(self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(8);
-        e.u8(FORMAT).varint(self.time.0);
-        e.finish()
-    }
-
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            time: TimeMs(d.varint()?),
-        };
-        d.finish()?;
-        Ok(row)
     }
 }

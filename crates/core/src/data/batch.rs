@@ -9,6 +9,7 @@ use super::desk::apply::append_with;
 use super::query::{head, message_seq};
 use super::reply::{Rejection, Reply};
 use crate::Txn;
+use crate::encoding::Field;
 
 /// Messages of one conversation.
 #[derive(Clone, Debug, PartialEq)]
@@ -21,23 +22,23 @@ pub struct Batch<'a> {
     pub messages: Vec<(Append<'a>, AppendOptions)>,
 }
 
-impl<'a> Batch<'a> {
-    pub(super) fn encode(&self, e: &mut Encoder) {
+impl<'a> Field<'a> for Batch<'a> {
+    fn put(&self, e: &mut Encoder) {
         match self.expected_head {
             None => e.u8(0),
             Some(seq) => e.u8(1).varint(seq.0),
         };
         e.varint(self.messages.len() as u64);
         for (message, options) in &self.messages {
-            message.encode(e);
-            options.encode(e);
+            message.put(e);
+            options.put(e);
         }
     }
 
-    pub(super) fn decode(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
+    fn take(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
         let expected_head = d.flag()?.then(|| d.varint().map(Seq)).transpose()?;
         let messages = d.list(limits::ATOMIC_MESSAGES_MAX, |d| {
-            Ok((Append::decode(d)?, AppendOptions::decode(d)?))
+            Ok((Append::take(d)?, AppendOptions::take(d)?))
         })?;
         let conversation = messages.first().ok_or(DecodeError::Range)?.0.conversation;
         if messages

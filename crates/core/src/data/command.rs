@@ -13,7 +13,8 @@ use super::revise::{Edit, Redact};
 use super::row::{HeadRow, ParticipantKind, Profile};
 use super::split::row::SplitStep;
 use crate::FORMAT;
-use crate::record::RecordWrite;
+use crate::encoding::{Field, Form, List, OneOf, fields, variants};
+use crate::record::{RecordWrite, Writes};
 
 /// One operation of a command.
 #[derive(Clone, Debug, PartialEq)]
@@ -60,6 +61,28 @@ pub enum Operation<'a> {
     RaiseVersion(ConversationId),
 }
 
+variants! {
+    Operation<'a> {
+        1 => Create(create),
+        2 => Append(append),
+        3 => Close { conversation, time },
+        10 => Purge(purge),
+        20 => Edit(edit),
+        21 => Redact(redact),
+        22 => StoreChunk(chunk),
+        23 => DropUpload(upload),
+        24 => Rectify(edit),
+        30 => WriteRecords(writes: Writes::OF_DATA_GROUP),
+        31 => AppendWith(append, options),
+        32 => Desk(conversation, action),
+        33 => BuildIndex,
+        34 => Batch(batch),
+        35 => AtVersion(version, operation: OneOf(&[3, 20, 21, 24, 32])),
+        36 => RaiseVersion(conversation),
+        40 => Split(step),
+    }
+}
+
 /// Erased keys to purge. All erased keys have sequence numbers from 1, which are the same in every group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Purge {
@@ -68,6 +91,8 @@ pub struct Purge {
     /// The keys, in sequence order.
     pub keys: Vec<Kid>,
 }
+
+fields! { Purge { first, keys: List(limits::PURGE_KEYS_MAX) } }
 
 /// A new conversation.
 #[derive(Clone, Debug, PartialEq)]
@@ -92,6 +117,20 @@ pub struct CreateConversation<'a> {
     pub participants: Vec<NewParticipant<'a>>,
 }
 
+fields! {
+    CreateConversation<'a> {
+        id,
+        profile,
+        principal,
+        tenant,
+        time,
+        retention,
+        purposes: List(limits::PURPOSES_MAX),
+        sealed,
+        participants: List(limits::PARTICIPANTS_MAX),
+    }
+}
+
 /// A participant who joins the conversation.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NewParticipant<'a> {
@@ -102,6 +141,8 @@ pub struct NewParticipant<'a> {
     /// The person's reference, encrypted under the person's own key.
     pub sealed: &'a [u8],
 }
+
+fields! { NewParticipant<'a> { kid, kind, sealed } }
 
 /// A message to append.
 #[derive(Clone, Debug, PartialEq)]
@@ -123,6 +164,58 @@ pub struct Append<'a> {
     /// A message that must already be in the conversation: the preceding message of a stream, if that is not
     /// acknowledged yet. This keeps a stream in order across retries and leader changes.
     pub after: Option<Predecessor>,
+}
+
+impl<'a> Field<'a> for Append<'a> {
+    fn put(&self, e: &mut Encoder) {
+        e.fixed(self.conversation.as_bytes())
+            .fixed(self.id.as_bytes())
+            .varint(self.time.0);
+        match &self.author {
+            ParticipantRef::Number(number) => {
+                e.u8(0).varint(u64::from(*number));
+            }
+            ParticipantRef::New(participant) => participant.put(e.u8(1)),
+        }
+        e.u8(self.purpose).varint(self.sections.len() as u64);
+        self.sections.iter().for_each(|section| section.put(e));
+        List(limits::PARTS_MAX).put_as(&self.attachments, e);
+        match self.after {
+            None => e.u8(0),
+            Some(Predecessor {
+                id,
+                fingerprint: None,
+            }) => e.u8(1).fixed(id.as_bytes()),
+            Some(Predecessor {
+                id,
+                fingerprint: Some(end),
+            }) => e.u8(2).fixed(id.as_bytes()).fixed(&end),
+        };
+    }
+
+    fn take(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
+        Ok(Self {
+            conversation: ConversationId(d.array()?),
+            id: MessageId(d.array()?),
+            time: TimeMs(d.varint()?),
+            author: match d.u8()? {
+                0 => ParticipantRef::Number(d.varint_u32()?),
+                1 => ParticipantRef::New(NewParticipant::take(d)?),
+                unknown => return Err(DecodeError::UnknownTag(unknown)),
+            },
+            purpose: d.u8()?,
+            sections: d.list(limits::PARTS_MAX, Section::take)?,
+            attachments: List(limits::PARTS_MAX).take_as(d)?,
+            after: match d.u8()? {
+                0 => None,
+                tag @ (1 | 2) => Some(Predecessor {
+                    id: MessageId(d.array()?),
+                    fingerprint: (tag == 2).then(|| d.array()).transpose()?,
+                }),
+                unknown => return Err(DecodeError::UnknownTag(unknown)),
+            },
+        })
+    }
 }
 
 /// The message that an append must follow.
@@ -169,6 +262,8 @@ pub struct Section<'a> {
     pub envelope: &'a [u8],
 }
 
+fields! { Section<'a> { keys, envelope } }
+
 /// The keys of a section. This affects only storage: key derivation uses the expanded list
 /// (docs/design/erasure.md, rule R11).
 #[derive(Clone, Debug, PartialEq)]
@@ -184,35 +279,17 @@ pub enum KeySetRef {
     },
 }
 
+variants! {
+    KeySetRef {
+        0 => Number(number),
+        1 => Inline { day, refs },
+    }
+}
+
 /// Encodes one operation. Commands are assembled from encoded operations without decoding them again.
 pub fn encode_operation(operation: &Operation<'_>) -> Vec<u8> {
     let mut e = Encoder::with_capacity(256 + operation.envelope_bytes());
-    match operation {
-        Operation::Create(create) => create.encode(e.u8(1)),
-        Operation::Append(append) => append.encode(e.u8(2)),
-        Operation::Close { conversation, time } => {
-            e.u8(3).fixed(conversation.as_bytes()).varint(time.0);
-        }
-        Operation::Purge(purge) => purge.encode(e.u8(10)),
-        Operation::Edit(edit) => edit.encode(e.u8(20)),
-        Operation::Redact(redact) => redact.encode(e.u8(21)),
-        Operation::StoreChunk(chunk) => chunk.encode(e.u8(22)),
-        Operation::DropUpload(upload) => upload.encode(e.u8(23)),
-        Operation::Rectify(edit) => edit.encode(e.u8(24)),
-        Operation::WriteRecords(writes) => RecordWrite::encode_all(writes, e.u8(30)),
-        Operation::AppendWith(append, options) => {
-            append.encode(e.u8(31));
-            options.encode(&mut e);
-        }
-        Operation::Desk(conversation, action) => action.encode(conversation, e.u8(32)),
-        Operation::BuildIndex => drop(e.u8(33)),
-        Operation::Batch(batch) => batch.encode(e.u8(34)),
-        Operation::AtVersion(version, inner) => {
-            e.u8(35).varint(*version).fixed(&encode_operation(inner));
-        }
-        Operation::RaiseVersion(conversation) => drop(e.u8(36).fixed(conversation.as_bytes())),
-        Operation::Split(step) => step.encode(e.u8(40)),
-    }
+    operation.put(&mut e);
     e.finish()
 }
 
@@ -236,7 +313,7 @@ pub fn encode_command<'a>(operations: impl ExactSizeIterator<Item = &'a [u8]> + 
 pub fn decode_command(command: &[u8]) -> Result<Vec<Operation<'_>>, DecodeError> {
     let mut d = Decoder::new(command);
     crate::known_format(&mut d)?;
-    let operations = d.list(limits::COMMAND_OPERATIONS_MAX, Operation::decode)?;
+    let operations = d.list(limits::COMMAND_OPERATIONS_MAX, Operation::take)?;
     d.finish()?;
     Ok(operations)
 }
@@ -250,160 +327,6 @@ impl<'a> Operation<'a> {
         let sizes = message.sections.iter().map(|section| section.envelope.len());
         sizes.sum()
     }
-
-    fn decode(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
-        match d.u8()? {
-            35 => match (d.varint()?, d.u8()?) {
-                (version, tag @ (3 | 20 | 21 | 24 | 32)) => {
-                    Ok(Self::AtVersion(version, Box::new(Self::decode_plain(tag, d)?)))
-                }
-                (_, other) => Err(DecodeError::UnknownTag(other)),
-            },
-            tag => Self::decode_plain(tag, d),
-        }
-    }
-
-    fn decode_plain(tag: u8, d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
-        match tag {
-            1 => Ok(Self::Create(CreateConversation::decode(d)?)),
-            2 => Ok(Self::Append(Append::decode(d)?)),
-            3 => Ok(Self::Close {
-                conversation: ConversationId(d.array()?),
-                time: TimeMs(d.varint()?),
-            }),
-            10 => Ok(Self::Purge(Purge::decode(d)?)),
-            20 => Ok(Self::Edit(Edit::decode(d)?)),
-            21 => Ok(Self::Redact(Redact::decode(d)?)),
-            22 => Ok(Self::StoreChunk(StoreChunk::decode(d)?)),
-            23 => Ok(Self::DropUpload(DropUpload::decode(d)?)),
-            24 => Ok(Self::Rectify(Edit::decode(d)?)),
-            30 => Ok(Self::WriteRecords(RecordWrite::decode_all(d, false)?)),
-            31 => Ok(Self::AppendWith(Append::decode(d)?, AppendOptions::decode(d)?)),
-            32 => Ok(Self::Desk(ConversationId(d.array()?), DeskAction::decode(d)?)),
-            33 => Ok(Self::BuildIndex),
-            34 => Ok(Self::Batch(Batch::decode(d)?)),
-            36 => Ok(Self::RaiseVersion(ConversationId(d.array()?))),
-            40 => Ok(Self::Split(SplitStep::decode(d)?)),
-            unknown => Err(DecodeError::UnknownTag(unknown)),
-        }
-    }
-}
-
-impl Purge {
-    fn encode(&self, e: &mut Encoder) {
-        e.varint(self.first).varint(self.keys.len() as u64);
-        self.keys.iter().for_each(|kid| {
-            e.fixed(kid.as_bytes());
-        });
-    }
-
-    fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            first: d.varint()?,
-            keys: d.list(limits::PURGE_KEYS_MAX, |d| Ok(Kid(d.array()?)))?,
-        })
-    }
-}
-
-impl<'a> CreateConversation<'a> {
-    fn encode(&self, e: &mut Encoder) {
-        e.fixed(self.id.as_bytes())
-            .u8(self.profile as u8)
-            .fixed(self.principal.as_bytes());
-        e.fixed(self.tenant.as_bytes())
-            .varint(self.time.0)
-            .u8(self.retention.0)
-            .varint(self.purposes.len() as u64);
-        self.purposes.iter().for_each(|purpose| {
-            e.text(purpose);
-        });
-        e.bytes(self.sealed).varint(self.participants.len() as u64);
-        self.participants
-            .iter()
-            .for_each(|participant| participant.encode(e));
-    }
-
-    fn decode(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            id: ConversationId(d.array()?),
-            profile: Profile::from_tag(d.u8()?)?,
-            principal: Kid(d.array()?),
-            tenant: Kid(d.array()?),
-            time: TimeMs(d.varint()?),
-            retention: RetentionClass(d.u8()?),
-            purposes: d.list(limits::PURPOSES_MAX, |d| d.text())?,
-            sealed: d.bytes()?,
-            participants: d.list(limits::PARTICIPANTS_MAX, NewParticipant::decode)?,
-        })
-    }
-}
-
-impl<'a> NewParticipant<'a> {
-    pub(super) fn encode(&self, e: &mut Encoder) {
-        e.fixed(self.kid.as_bytes())
-            .u8(self.kind as u8)
-            .bytes(self.sealed);
-    }
-
-    pub(super) fn decode(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            kid: Kid(d.array()?),
-            kind: ParticipantKind::from_tag(d.u8()?)?,
-            sealed: d.bytes()?,
-        })
-    }
-}
-
-impl<'a> Append<'a> {
-    pub(super) fn encode(&self, e: &mut Encoder) {
-        e.fixed(self.conversation.as_bytes())
-            .fixed(self.id.as_bytes())
-            .varint(self.time.0);
-        match &self.author {
-            ParticipantRef::Number(number) => {
-                e.u8(0).varint(u64::from(*number));
-            }
-            ParticipantRef::New(participant) => participant.encode(e.u8(1)),
-        }
-        e.u8(self.purpose).varint(self.sections.len() as u64);
-        self.sections.iter().for_each(|section| section.encode(e));
-        AttachmentLink::encode_all(&self.attachments, e);
-        match self.after {
-            None => e.u8(0),
-            Some(Predecessor {
-                id,
-                fingerprint: None,
-            }) => e.u8(1).fixed(id.as_bytes()),
-            Some(Predecessor {
-                id,
-                fingerprint: Some(end),
-            }) => e.u8(2).fixed(id.as_bytes()).fixed(&end),
-        };
-    }
-
-    pub(super) fn decode(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            conversation: ConversationId(d.array()?),
-            id: MessageId(d.array()?),
-            time: TimeMs(d.varint()?),
-            author: match d.u8()? {
-                0 => ParticipantRef::Number(d.varint_u32()?),
-                1 => ParticipantRef::New(NewParticipant::decode(d)?),
-                unknown => return Err(DecodeError::UnknownTag(unknown)),
-            },
-            purpose: d.u8()?,
-            sections: d.list(limits::PARTS_MAX, Section::decode)?,
-            attachments: AttachmentLink::decode_all(d)?,
-            after: match d.u8()? {
-                0 => None,
-                tag @ (1 | 2) => Some(Predecessor {
-                    id: MessageId(d.array()?),
-                    fingerprint: (tag == 2).then(|| d.array()).transpose()?,
-                }),
-                unknown => return Err(DecodeError::UnknownTag(unknown)),
-            },
-        })
-    }
 }
 
 impl<'a> Section<'a> {
@@ -413,30 +336,5 @@ impl<'a> Section<'a> {
             KeySetRef::Number(number) => number < head.key_sets,
             KeySetRef::Inline { .. } => true,
         }
-    }
-
-    pub(super) fn encode(&self, e: &mut Encoder) {
-        match &self.keys {
-            KeySetRef::Number(number) => {
-                e.u8(0).varint(u64::from(*number));
-            }
-            KeySetRef::Inline { day, refs } => refs.encode(e.u8(1).varint(u64::from(day.0))),
-        }
-        e.bytes(self.envelope);
-    }
-
-    pub(super) fn decode(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
-        let keys = match d.u8()? {
-            0 => KeySetRef::Number(d.varint_u32()?),
-            1 => KeySetRef::Inline {
-                day: Day(d.varint_u32()?),
-                refs: KeyRefs::decode(d)?,
-            },
-            unknown => return Err(DecodeError::UnknownTag(unknown)),
-        };
-        Ok(Self {
-            keys,
-            envelope: d.bytes()?,
-        })
     }
 }

@@ -1,8 +1,9 @@
 //! Purge rows: erased keys, purge progress, and the index of conversations by closing time.
 
-use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Kid, RetentionClass, Seq, TimeMs};
+use eunoe_types::{ConversationId, DecodeError, Decoder, Kid, RetentionClass, Seq, TimeMs};
 
-use crate::{FORMAT, known_format, table};
+use crate::encoding::{fields, row};
+use crate::table;
 
 /// Progress of the purge.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -15,6 +16,8 @@ pub(super) struct PurgeRow {
     pub(super) cursor: Option<PurgeCursor>,
 }
 
+row! { PurgeRow { done, own_done, cursor } }
+
 /// Purge progress within one conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct PurgeCursor {
@@ -25,6 +28,8 @@ pub(super) struct PurgeCursor {
     /// The next and the last message to check. The range is empty if the second is smaller.
     pub(super) messages: (Seq, Seq),
 }
+
+fields! { PurgeCursor { conversation, set, messages } }
 
 impl PurgeCursor {
     /// Returns a cursor at the start of a conversation.
@@ -40,41 +45,6 @@ impl PurgeCursor {
 impl PurgeRow {
     pub(super) fn key() -> Vec<u8> {
         table::key(table::PURGE, &[])
-    }
-
-    pub(super) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(48);
-        e.u8(FORMAT).varint(self.done).u8(u8::from(self.own_done));
-        match &self.cursor {
-            None => drop(e.u8(0)),
-            Some(cursor) => {
-                e.u8(1)
-                    .fixed(cursor.conversation.as_bytes())
-                    .varint(u64::from(cursor.set))
-                    .varint(cursor.messages.0.0)
-                    .varint(cursor.messages.1.0);
-            }
-        }
-        e.finish()
-    }
-
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            done: d.varint()?,
-            own_done: d.flag()?,
-            cursor: match d.flag()? {
-                false => None,
-                true => Some(PurgeCursor {
-                    conversation: ConversationId(d.array()?),
-                    set: d.varint_u32()?,
-                    messages: (Seq(d.varint()?), Seq(d.varint()?)),
-                }),
-            },
-        };
-        d.finish()?;
-        Ok(row)
     }
 }
 
@@ -95,6 +65,8 @@ pub struct ClosedConversation {
     /// Its id.
     pub id: ConversationId,
 }
+
+fields! { ClosedConversation { tenant, retention, time, id } }
 
 impl ClosedConversation {
     pub(super) fn key(&self) -> Vec<u8> {

@@ -4,6 +4,7 @@ use eunoe_types::{DecodeError, Decoder, Encoder, Seq, TimeMs, limits};
 
 use super::revision_state::RedactionReason;
 use crate::FORMAT;
+use crate::encoding::{Field, List, fields, value, variants};
 
 /// The reply to one operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,6 +50,24 @@ pub enum Reply {
     BatchAppended(Vec<Appended>),
 }
 
+variants! {
+    Reply {
+        1 => Created { new },
+        2 => Appended(appended),
+        3 => Closed { time },
+        4 => Rejected(rejection),
+        5 => AppendedBefore { seq },
+        10 => Purged { done },
+        20 => Edited(edited),
+        21 => Redacted(redacted),
+        22 => Stored(stored),
+        23 => UploadDropped,
+        30 => RecordsWritten,
+        31 => Done,
+        32 => BatchAppended(all: List(limits::ATOMIC_MESSAGES_MAX)),
+    }
+}
+
 /// The result of an append.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Appended {
@@ -64,6 +83,8 @@ pub struct Appended {
     pub revisions: u64,
 }
 
+fields! { Appended { seq, time, participant, revisions, key_sets: List(limits::PARTS_MAX) } }
+
 /// The result of an edit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Edited {
@@ -74,6 +95,8 @@ pub struct Edited {
     /// Whether an earlier operation had already applied it.
     pub replayed: bool,
 }
+
+fields! { Edited { number, time, replayed } }
 
 /// The result of a redaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,6 +109,8 @@ pub struct Redacted {
     pub replayed: bool,
 }
 
+fields! { Redacted { reason, time, replayed } }
+
 /// The result of storing a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stored {
@@ -94,6 +119,8 @@ pub struct Stored {
     /// Whether an earlier operation had already stored it.
     pub replayed: bool,
 }
+
+fields! { Stored { key_set, replayed } }
 
 /// Why an operation had no effect. Deterministic, and the same on every replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -144,6 +171,8 @@ pub enum Rejection {
     ParentPurposeDiffers,
 }
 
+value! { Rejection: |it, e| e.u8(it.tag()), |d| Self::from_tag(d.u8()?) }
+
 impl Rejection {
     const ALL: [(u8, Rejection); 22] = [
         (1, Self::NoSuchConversation),
@@ -189,7 +218,7 @@ impl Rejection {
 pub(super) fn encode_replies(replies: &[Reply]) -> Vec<u8> {
     let mut e = Encoder::with_capacity(2 + replies.len() * 16);
     e.u8(FORMAT).varint(replies.len() as u64);
-    replies.iter().for_each(|reply| reply.encode(&mut e));
+    replies.iter().for_each(|reply| reply.put(&mut e));
     e.finish()
 }
 
@@ -199,119 +228,8 @@ pub fn decode_replies(bytes: &[u8]) -> Result<Vec<Reply>, DecodeError> {
     crate::known_format(&mut d)?;
     let count = d.count(limits::COMMAND_OPERATIONS_MAX)?;
     let replies = (0..count)
-        .map(|_| Reply::decode(&mut d))
+        .map(|_| Reply::take(&mut d))
         .collect::<Result<_, _>>()?;
     d.finish()?;
     Ok(replies)
-}
-
-impl Appended {
-    fn encode(&self, e: &mut Encoder) {
-        e.varint(self.seq.0)
-            .varint(self.time.0)
-            .varint(u64::from(self.participant));
-        e.varint(self.revisions).varint(self.key_sets.len() as u64);
-        self.key_sets.iter().for_each(|number| {
-            e.varint(u64::from(*number));
-        });
-    }
-
-    fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            seq: Seq(d.varint()?),
-            time: TimeMs(d.varint()?),
-            participant: d.varint_u32()?,
-            revisions: d.varint()?,
-            key_sets: d.list(limits::PARTS_MAX, |d| d.varint_u32())?,
-        })
-    }
-}
-
-impl Reply {
-    fn encode(&self, e: &mut Encoder) {
-        match self {
-            Self::Created { new } => {
-                e.u8(1).u8(u8::from(*new));
-            }
-            Self::Appended(appended) => appended.encode(e.u8(2)),
-            Self::BatchAppended(all) => {
-                e.u8(32).varint(all.len() as u64);
-                all.iter().for_each(|appended| appended.encode(e));
-            }
-            Self::Closed { time } => {
-                e.u8(3).varint(time.0);
-            }
-            Self::AppendedBefore { seq } => {
-                e.u8(5).varint(seq.0);
-            }
-            Self::Rejected(rejection) => {
-                e.u8(4).u8(rejection.tag());
-            }
-            Self::Purged { done } => {
-                e.u8(10).varint(*done);
-            }
-            Self::Edited(edited) => {
-                e.u8(20)
-                    .varint(u64::from(edited.number))
-                    .varint(edited.time.0)
-                    .u8(u8::from(edited.replayed));
-            }
-            Self::Stored(stored) => {
-                e.u8(22)
-                    .varint(u64::from(stored.key_set))
-                    .u8(u8::from(stored.replayed));
-            }
-            Self::UploadDropped => {
-                e.u8(23);
-            }
-            Self::Done => {
-                e.u8(31);
-            }
-            Self::RecordsWritten => {
-                e.u8(30);
-            }
-            Self::Redacted(redacted) => {
-                e.u8(21)
-                    .u8(redacted.reason as u8)
-                    .varint(redacted.time.0)
-                    .u8(u8::from(redacted.replayed));
-            }
-        }
-    }
-
-    fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        match d.u8()? {
-            1 => Ok(Self::Created { new: d.flag()? }),
-            2 => Ok(Self::Appended(Appended::decode(d)?)),
-            3 => Ok(Self::Closed {
-                time: TimeMs(d.varint()?),
-            }),
-            5 => Ok(Self::AppendedBefore {
-                seq: Seq(d.varint()?),
-            }),
-            4 => Ok(Self::Rejected(Rejection::from_tag(d.u8()?)?)),
-            10 => Ok(Self::Purged { done: d.varint()? }),
-            20 => Ok(Self::Edited(Edited {
-                number: d.varint_u32()?,
-                time: TimeMs(d.varint()?),
-                replayed: d.flag()?,
-            })),
-            21 => Ok(Self::Redacted(Redacted {
-                reason: RedactionReason::from_tag(d.u8()?)?,
-                time: TimeMs(d.varint()?),
-                replayed: d.flag()?,
-            })),
-            22 => Ok(Self::Stored(Stored {
-                key_set: d.varint_u32()?,
-                replayed: d.flag()?,
-            })),
-            23 => Ok(Self::UploadDropped),
-            30 => Ok(Self::RecordsWritten),
-            31 => Ok(Self::Done),
-            32 => Ok(Self::BatchAppended(
-                d.list(limits::ATOMIC_MESSAGES_MAX, Appended::decode)?,
-            )),
-            unknown => Err(DecodeError::UnknownTag(unknown)),
-        }
-    }
 }

@@ -1,6 +1,6 @@
 //! Editing and redacting messages in place.
 
-use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Fault, MessageId, Seq, TimeMs, limits};
+use eunoe_types::{ConversationId, Fault, MessageId, Seq, TimeMs, limits};
 
 use super::append::{key_set_numbers, uses_erased_key};
 use super::apply::Answer;
@@ -12,6 +12,7 @@ use super::reply::{Edited, Redacted, Rejection, Reply};
 use super::revision_state::{EditRow, RedactionReason, RevisionRow, RevisionState};
 use super::row::{ConversationState, HeadRow, MessageIdRow, MessageRow, StoredSection};
 use crate::Txn;
+use crate::encoding::{List, fields};
 
 /// Replaces a message's content.
 #[derive(Clone, Debug, PartialEq)]
@@ -32,6 +33,18 @@ pub struct Edit<'a> {
     pub attachments: Vec<AttachmentLink>,
 }
 
+fields! {
+    Edit<'a> {
+        conversation,
+        message,
+        id,
+        time,
+        number,
+        sections: List(limits::PARTS_MAX),
+        attachments: List(limits::PARTS_MAX),
+    }
+}
+
 /// Removes a message's content.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Redact {
@@ -45,48 +58,7 @@ pub struct Redact {
     pub reason: RedactionReason,
 }
 
-impl<'a> Edit<'a> {
-    pub(super) fn encode(&self, e: &mut Encoder) {
-        e.fixed(self.conversation.as_bytes())
-            .fixed(self.message.as_bytes())
-            .fixed(self.id.as_bytes())
-            .varint(self.time.0)
-            .varint(u64::from(self.number))
-            .varint(self.sections.len() as u64);
-        self.sections.iter().for_each(|section| section.encode(e));
-        AttachmentLink::encode_all(&self.attachments, e);
-    }
-
-    pub(super) fn decode(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            conversation: ConversationId(d.array()?),
-            message: MessageId(d.array()?),
-            id: MessageId(d.array()?),
-            time: TimeMs(d.varint()?),
-            number: d.varint_u32()?,
-            sections: d.list(limits::PARTS_MAX, Section::decode)?,
-            attachments: AttachmentLink::decode_all(d)?,
-        })
-    }
-}
-
-impl Redact {
-    pub(super) fn encode(&self, e: &mut Encoder) {
-        e.fixed(self.conversation.as_bytes())
-            .varint(self.seq.0)
-            .varint(self.time.0)
-            .u8(self.reason as u8);
-    }
-
-    pub(super) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            conversation: ConversationId(d.array()?),
-            seq: Seq(d.varint()?),
-            time: TimeMs(d.varint()?),
-            reason: RedactionReason::from_tag(d.u8()?)?,
-        })
-    }
-}
+fields! { Redact { conversation, seq, time, reason } }
 
 /// Applies an edit. Only a rectification may change a closed conversation.
 pub(super) fn edit(txn: &mut Txn<'_>, edit: &Edit<'_>, is_rectification: bool) -> Result<Answer, Fault> {

@@ -1,9 +1,10 @@
 //! The revision state of messages (original, edited or redacted), and the index rows that tails and retried
 //! requests use.
 
-use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, MessageId, Seq, TimeMs};
+use eunoe_types::{ConversationId, DecodeError, MessageId, Seq, TimeMs};
 
-use crate::{FORMAT, known_format, table};
+use crate::encoding::{row, value, variants};
+use crate::table;
 
 /// Why the content of a message was removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +19,8 @@ pub enum RedactionReason {
     /// Another reason, known to the tenant.
     Other = 4,
 }
+
+value! { RedactionReason: |it, e| e.u8(*it as u8), |d| Self::from_tag(d.u8()?) }
 
 impl RedactionReason {
     /// Returns the reason with this stored tag.
@@ -58,6 +61,14 @@ pub enum RevisionState {
     },
 }
 
+variants! {
+    RevisionState {
+        0 => Original,
+        1 => Edited { number, time, revision },
+        2 => Redacted { reason, time, revision },
+    }
+}
+
 impl RevisionState {
     /// Returns the number of edits; 0 for a redacted message.
     pub fn edits(&self) -> u32 {
@@ -74,43 +85,6 @@ impl RevisionState {
             Self::Edited { revision, .. } | Self::Redacted { revision, .. } => Some(*revision),
         }
     }
-
-    pub(super) fn encode(&self, e: &mut Encoder) {
-        match self {
-            Self::Original => e.u8(0),
-            Self::Edited {
-                number,
-                time,
-                revision,
-            } => e
-                .u8(1)
-                .varint(u64::from(*number))
-                .varint(time.0)
-                .varint(*revision),
-            Self::Redacted {
-                reason,
-                time,
-                revision,
-            } => e.u8(2).u8(*reason as u8).varint(time.0).varint(*revision),
-        };
-    }
-
-    pub(super) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(match d.u8()? {
-            0 => Self::Original,
-            1 => Self::Edited {
-                number: d.varint_u32()?,
-                time: TimeMs(d.varint()?),
-                revision: d.varint()?,
-            },
-            2 => Self::Redacted {
-                reason: RedactionReason::from_tag(d.u8()?)?,
-                time: TimeMs(d.varint()?),
-                revision: d.varint()?,
-            },
-            unknown => return Err(DecodeError::UnknownTag(unknown)),
-        })
-    }
 }
 
 /// Maps a revision number to the message whose latest change it is. Each message has at most one such row.
@@ -118,6 +92,8 @@ impl RevisionState {
 pub(super) struct RevisionRow {
     pub(super) seq: Seq,
 }
+
+row! { RevisionRow { seq } }
 
 impl RevisionRow {
     pub(super) fn key(id: &ConversationId, revision: u64) -> Vec<u8> {
@@ -128,22 +104,6 @@ impl RevisionRow {
     pub(super) fn revision_of(key: &[u8]) -> Result<u64, DecodeError> {
         let tail = key.last_chunk::<8>().ok_or(DecodeError::Truncated)?;
         Ok(u64::from_be_bytes(*tail))
-    }
-
-    pub(super) fn encode(self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(4);
-        e.u8(FORMAT).varint(self.seq.0);
-        e.finish()
-    }
-
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            seq: Seq(d.varint()?),
-        };
-        d.finish()?;
-        Ok(row)
     }
 }
 
@@ -158,29 +118,10 @@ pub struct EditRow {
     pub time: TimeMs,
 }
 
+row! { EditRow { seq, number, time } }
+
 impl EditRow {
     pub(super) fn key(conversation: &ConversationId, id: &MessageId) -> Vec<u8> {
         table::key(table::EDIT, &[conversation.as_bytes(), id.as_bytes()])
-    }
-
-    pub(super) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(16);
-        e.u8(FORMAT)
-            .varint(self.seq.0)
-            .varint(u64::from(self.number))
-            .varint(self.time.0);
-        e.finish()
-    }
-
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            seq: Seq(d.varint()?),
-            number: d.varint_u32()?,
-            time: TimeMs(d.varint()?),
-        };
-        d.finish()?;
-        Ok(row)
     }
 }

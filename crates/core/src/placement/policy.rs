@@ -6,6 +6,7 @@ use eunoe_types::{Day, DecodeError, Decoder, Encoder};
 
 use super::country::{Area, Span};
 use super::{Adequacy, Country, Date, Site, region};
+use crate::encoding::Field;
 
 /// Where the nodes of a cluster may be located. Fixed at genesis.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -20,6 +21,28 @@ pub enum Policy {
     EeaAdequate(Adequacy),
 }
 
+impl Field<'_> for Policy {
+    fn put(&self, e: &mut Encoder) {
+        match *self {
+            Self::Eu27 => drop(e.u8(1)),
+            Self::Eea => drop(e.u8(2)),
+            Self::EeaAdequate(decision) => drop(e.u8(3).text(decision.number())),
+        }
+    }
+
+    fn take(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        match d.u8()? {
+            1 => Ok(Self::Eu27),
+            2 => Ok(Self::Eea),
+            3 => {
+                let decision = Adequacy::from_number(d.text()?);
+                decision.map(Self::EeaAdequate).ok_or(DecodeError::Range)
+            }
+            unknown => Err(DecodeError::UnknownTag(unknown)),
+        }
+    }
+}
+
 impl Policy {
     /// Parses a policy from its `Display` form.
     pub fn from_name(name: &str) -> Option<Self> {
@@ -30,26 +53,6 @@ impl Policy {
                 let number = name.strip_prefix("EEA+ADEQUATE(")?.strip_suffix(')')?;
                 Adequacy::from_number(number).map(Self::EeaAdequate)
             }
-        }
-    }
-
-    pub(crate) fn encode(self, e: &mut Encoder) {
-        match self {
-            Self::Eu27 => drop(e.u8(1)),
-            Self::Eea => drop(e.u8(2)),
-            Self::EeaAdequate(decision) => drop(e.u8(3).text(decision.number())),
-        }
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        match d.u8()? {
-            1 => Ok(Self::Eu27),
-            2 => Ok(Self::Eea),
-            3 => {
-                let decision = Adequacy::from_number(d.text()?);
-                decision.map(Self::EeaAdequate).ok_or(DecodeError::Range)
-            }
-            unknown => Err(DecodeError::UnknownTag(unknown)),
         }
     }
 

@@ -15,4 +15,5 @@ mod write;
 pub use name::{Collection, RECIPIENT_TAG_BYTES, RecordName};
 pub use query::{get, names_under_key, scan, scan_all};
 pub use row::{Sealed, StoredRecord, Written};
+pub(crate) use write::Writes;
 pub use write::{Expected, RecordWrite};

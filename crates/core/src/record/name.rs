@@ -1,7 +1,8 @@
 //! The names of records.
 
-use eunoe_types::{DecodeError, Decoder, Encoder, Kid, VirtualShard, limits};
+use eunoe_types::{DecodeError, Decoder, Kid, VirtualShard, limits};
 
+use crate::encoding::value;
 use crate::table;
 
 /// Bytes at the start of a notification's id that identify its recipient.
@@ -73,6 +74,8 @@ pub enum Collection {
     Unused = 44,
 }
 
+value! { Collection: |it, e| e.u8(*it as u8), |d| Self::from_tag(d.u8()?) }
+
 impl Collection {
     /// All collections.
     pub const ALL: &[Self] = &[
@@ -141,6 +144,8 @@ pub struct RecordName {
     pub id: Vec<u8>,
 }
 
+value! { RecordName: |it, e| e.bytes(&it.key()), |d| Self::from_key(d.bytes()?) }
+
 impl RecordName {
     /// Creates a name.
     pub fn new(collection: Collection, owner: Kid, id: impl Into<Vec<u8>>) -> Self {
@@ -186,14 +191,6 @@ impl RecordName {
     /// Parses the key of an index row.
     pub(super) fn from_index_key(key: &[u8]) -> Result<Self, DecodeError> {
         Self::from_key(key.get(1 + size_of::<Kid>()..).ok_or(DecodeError::Truncated)?)
-    }
-
-    pub(super) fn encode(&self, e: &mut Encoder) {
-        e.bytes(&self.key());
-    }
-
-    pub(super) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Self::from_key(d.bytes()?)
     }
 }
 

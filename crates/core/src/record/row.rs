@@ -2,6 +2,7 @@
 
 use eunoe_types::{DecodeError, Decoder, Encoder, KeyKind, KeyRefs, Kid};
 
+use crate::encoding::Field;
 use crate::{FORMAT, known_format};
 
 /// The encrypted content of a record.
@@ -13,6 +14,21 @@ pub struct Sealed {
     pub refs: KeyRefs,
     /// The ciphertext.
     pub envelope: Vec<u8>,
+}
+
+impl Field<'_> for Sealed {
+    fn put(&self, e: &mut Encoder) {
+        self.refs.put(e.fixed(&self.version.to_be_bytes()));
+        e.bytes(&self.envelope);
+    }
+
+    fn take(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        Ok(Self {
+            version: u64::from_be_bytes(d.array()?),
+            refs: KeyRefs::take(d)?,
+            envelope: d.bytes()?.to_vec(),
+        })
+    }
 }
 
 /// When a record was written.
@@ -43,25 +59,12 @@ impl Sealed {
             .filter(|key| key.kind != KeyKind::Tenant || refs.len() == 1);
         indexed.map(|key| key.kid)
     }
-
-    pub(super) fn encode(&self, e: &mut Encoder) {
-        self.refs.encode(e.fixed(&self.version.to_be_bytes()));
-        e.bytes(&self.envelope);
-    }
-
-    pub(super) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            version: u64::from_be_bytes(d.array()?),
-            refs: KeyRefs::decode(d)?,
-            envelope: d.bytes()?.to_vec(),
-        })
-    }
 }
 
 impl StoredRecord {
     pub(super) fn encode(sealed: &Sealed, written: Written) -> Vec<u8> {
         let mut e = Encoder::with_capacity(96 + sealed.envelope.len());
-        sealed.encode(e.u8(FORMAT).varint(written.index).varint(written.epoch));
+        sealed.put(e.u8(FORMAT).varint(written.index).varint(written.epoch));
         e.finish()
     }
 
@@ -73,7 +76,7 @@ impl StoredRecord {
             index: d.varint()?,
             epoch: d.varint()?,
         };
-        let sealed = Sealed::decode(&mut d)?;
+        let sealed = Sealed::take(&mut d)?;
         d.finish()?;
         Ok(Self { sealed, written })
     }

@@ -1,10 +1,11 @@
 //! The rows of batches, and of each node's last one.
 
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs};
+use eunoe_types::{DecodeError, Fault, NodeId, TimeMs};
 
 use crate::control::query::index_of;
+use crate::encoding::{AtMost, row};
 use crate::state_view::decoded;
-use crate::{FORMAT, ScanRange, StateView, known_format, table};
+use crate::{ScanRange, StateView, table};
 
 /// The most bytes of a batch's events.
 pub const AUDIT_BATCH_BYTES_MAX: usize = 128 << 10;
@@ -18,34 +19,16 @@ pub struct AuditBatch {
     pub events: Vec<u8>,
 }
 
+row! { AuditBatch { time, events: AtMost(AUDIT_BATCH_BYTES_MAX) } }
+
 impl AuditBatch {
     pub(super) fn key(leaf: u64) -> Vec<u8> {
         table::key(table::AUDIT_BATCH, &[&leaf.to_be_bytes()])
     }
 
-    pub(super) fn encode_into(&self, e: &mut Encoder) {
-        e.varint(self.time.0).bytes(&self.events);
-    }
-
-    pub(super) fn decode_from(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        let time = TimeMs(d.varint()?);
-        let events = Some(d.bytes()?).filter(|events| events.len() <= AUDIT_BATCH_BYTES_MAX);
-        let events = events.ok_or(DecodeError::Range)?.to_vec();
-        Ok(Self { time, events })
-    }
-
-    pub(super) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::new();
-        self.encode_into(e.u8(FORMAT));
-        e.finish()
-    }
-
     /// Decodes a row into the index of its leaf and its batch.
     pub(crate) fn of_row(key: &[u8], value: &[u8]) -> Result<(u64, Self), DecodeError> {
-        let mut d = Decoder::new(value);
-        known_format(&mut d)?;
-        let batch = Self::decode_from(&mut d)?;
-        d.finish()?;
+        let batch = Self::decode(value)?;
         Ok((index_of(&key[1..])?, batch))
     }
 }
@@ -59,23 +42,11 @@ pub struct AuditHead {
     pub digest: [u8; 32],
 }
 
+row! { AuditHead { number, digest } }
+
 impl AuditHead {
     pub(super) fn key(node: NodeId) -> Vec<u8> {
         table::key(table::AUDIT_HEAD, &[&node.0.to_be_bytes()])
-    }
-
-    pub(super) fn encode(self) -> Vec<u8> {
-        let mut e = Encoder::new();
-        e.u8(FORMAT).varint(self.number).fixed(&self.digest);
-        e.finish()
-    }
-
-    pub(crate) fn decode(value: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(value);
-        known_format(&mut d)?;
-        let number = d.varint()?;
-        let digest = d.array()?;
-        d.finish().map(|()| Self { number, digest })
     }
 }
 

@@ -1,8 +1,9 @@
 //! Commands for audit events. They need [`crate::Capability::AuditEvents`], and each can be repeated.
 
-use eunoe_types::{DecodeError, Decoder, Encoder, NodeId, TimeMs};
+use eunoe_types::{NodeId, TimeMs};
 
 use super::batch::AuditBatch;
+use crate::encoding::variants;
 
 /// A change to the stored audit events.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,31 +23,9 @@ pub enum AuditCommand {
     Expire(TimeMs),
 }
 
-impl AuditCommand {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        match self {
-            Self::Append {
-                node,
-                previous,
-                digest,
-                batch,
-            } => {
-                batch.encode_into(e.u8(1).varint(node.0).fixed(previous).fixed(digest));
-            }
-            Self::Expire(before) => drop(e.u8(2).varint(before.0)),
-        }
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(match d.u8()? {
-            1 => Self::Append {
-                node: NodeId(d.varint()?),
-                previous: d.array()?,
-                digest: d.array()?,
-                batch: AuditBatch::decode_from(d)?,
-            },
-            2 => Self::Expire(TimeMs(d.varint()?)),
-            unknown => return Err(DecodeError::UnknownTag(unknown)),
-        })
+variants! {
+    AuditCommand {
+        1 => Append { node, previous, digest, batch },
+        2 => Expire(before),
     }
 }

@@ -1,11 +1,12 @@
 //! Backups as recorded by the control group (docs/design/erasure.md#backup-and-restore): which epoch's key
 //! trees are stored outside the cluster, and the start of a new incarnation from a backup.
 
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault, TimeMs};
+use eunoe_types::{DecodeError, Fault, TimeMs};
 
 use crate::control::row::NodeRow;
+use crate::encoding::{AtMost, fields, row, value};
 use crate::state_view::decoded;
-use crate::{FORMAT, StateView, known_format, table};
+use crate::{StateView, table};
 
 /// Maximum length of a site, in bytes.
 const SITE_BYTES_MAX: usize = 256;
@@ -18,6 +19,8 @@ pub enum BackupSetKind {
     /// The control group's state, including the key trees. Usable only while its epoch is the current one.
     Keys,
 }
+
+value! { BackupSetKind: |it, e| e.u8(it.tag()), |d| Self::from_tag(d.u8()?) }
 
 /// Records that a backup set is complete and durable outside the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,6 +39,8 @@ pub struct RecordBackup {
     pub time: TimeMs,
 }
 
+fields! { RecordBackup { kind, manifest, site: AtMost(SITE_BYTES_MAX), epoch, index, time } }
+
 /// The latest export of the key trees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExportRow {
@@ -46,6 +51,8 @@ pub struct ExportRow {
     /// Time of the export.
     pub time: TimeMs,
 }
+
+row! { ExportRow { epoch, index, time } }
 
 /// Starts a new incarnation from restored state. Applied before any Raft log exists; never proposed to a
 /// cluster.
@@ -62,6 +69,8 @@ pub struct StartIncarnation {
     /// Whether old-cluster nodes hold shares of roots newer than these key trees.
     pub is_behind: bool,
 }
+
+fields! { StartIncarnation { node, keys, data, time, is_behind } }
 
 impl BackupSetKind {
     /// All kinds.
@@ -90,69 +99,9 @@ impl BackupSetKind {
     }
 }
 
-impl RecordBackup {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.u8(self.kind.tag()).fixed(&self.manifest).text(&self.site);
-        e.varint(self.epoch).varint(self.index).varint(self.time.0);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            kind: BackupSetKind::from_tag(d.u8()?)?,
-            manifest: d.array()?,
-            site: match d.text()? {
-                site if site.len() <= SITE_BYTES_MAX => site.to_owned(),
-                _ => return Err(DecodeError::Range),
-            },
-            epoch: d.varint()?,
-            index: d.varint()?,
-            time: TimeMs(d.varint()?),
-        })
-    }
-}
-
-impl StartIncarnation {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        self.node.encode_into(e);
-        e.fixed(&self.keys).fixed(&self.data).varint(self.time.0);
-        e.u8(u8::from(self.is_behind));
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            node: NodeRow::decode_from(d)?,
-            keys: d.array()?,
-            data: d.array()?,
-            time: TimeMs(d.varint()?),
-            is_behind: d.flag()?,
-        })
-    }
-}
-
 impl ExportRow {
     pub(crate) fn key() -> Vec<u8> {
         table::key(table::EXPORT, &[])
-    }
-
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(24);
-        e.u8(FORMAT)
-            .varint(self.epoch)
-            .varint(self.index)
-            .varint(self.time.0);
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            epoch: d.varint()?,
-            index: d.varint()?,
-            time: TimeMs(d.varint()?),
-        };
-        d.finish()?;
-        Ok(row)
     }
 }
 

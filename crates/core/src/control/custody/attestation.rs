@@ -1,10 +1,11 @@
 //! Node attestations. Each is signed by its node, so the leader that proposes it cannot forge it.
 
 use eunoe_evidence::Statement;
-use eunoe_types::{BootId, DecodeError, Decoder, Encoder, NodeId, TimeMs, VaultClass};
+use eunoe_types::{BootId, NodeId, TimeMs, VaultClass};
 
 use super::row::HOLDS_NONE;
 use crate::control::transparency::event::Event;
+use crate::encoding::fields;
 
 /// A statement that counts only if its node signed it.
 pub trait NodeAttestation {
@@ -41,6 +42,8 @@ pub struct AttestDestroyed {
     pub signature: [u8; 64],
 }
 
+fields! { AttestDestroyed { node, boot, epoch, time, vault, signature } }
+
 /// A node's attestation that it reconstructed an attempt's root from shares in vaults and verified the staged
 /// key trees under it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,6 +60,8 @@ pub struct VerifyEpoch {
     pub signature: [u8; 64],
 }
 
+fields! { VerifyEpoch { attempt, node, digest, root_commit, signature } }
+
 /// Registers a node's permanent public signing keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RegisterKeys {
@@ -69,6 +74,8 @@ pub struct RegisterKeys {
     /// Signature by the `attest` key.
     pub signature: [u8; 64],
 }
+
+fields! { RegisterKeys { node, attest, cosign, signature } }
 
 /// The leader's attestation that, by its clock, the lease of a process has expired, so that the process holds
 /// no keys.
@@ -90,6 +97,8 @@ pub struct LeaseExpired {
     pub signature: [u8; 64],
 }
 
+fields! { LeaseExpired { node, boot, epoch, waited_ms, time, by, signature } }
+
 /// A node's attestation that a share reappeared in its vault after it had attested the share's destruction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VaultRolledBack {
@@ -104,6 +113,8 @@ pub struct VaultRolledBack {
     /// The node's signature.
     pub signature: [u8; 64],
 }
+
+fields! { VaultRolledBack { node, boot, epoch, attempt, signature } }
 
 /// Implements the two methods that are the same for every attestation.
 macro_rules! signature {
@@ -229,98 +240,5 @@ impl NodeAttestation for VaultRolledBack {
             .number("epoch", self.epoch)
             .number("node", self.node.0);
         event.signed(signature).statement_type(self.statement()).finish()
-    }
-}
-
-impl AttestDestroyed {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(self.node.0).fixed(self.boot.as_bytes());
-        e.varint(self.epoch).varint(self.time.0);
-        self.vault.encode(e);
-        e.fixed(&self.signature);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            node: NodeId(d.varint()?),
-            boot: BootId(d.array()?),
-            epoch: d.varint()?,
-            time: TimeMs(d.varint()?),
-            vault: VaultClass::decode(d)?,
-            signature: d.array()?,
-        })
-    }
-}
-
-impl VerifyEpoch {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(u64::from(self.attempt)).varint(self.node.0);
-        e.fixed(&self.digest)
-            .fixed(&self.root_commit)
-            .fixed(&self.signature);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            attempt: d.varint_u32()?,
-            node: NodeId(d.varint()?),
-            digest: d.array()?,
-            root_commit: d.array()?,
-            signature: d.array()?,
-        })
-    }
-}
-
-impl RegisterKeys {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(self.node.0).fixed(&self.attest).fixed(&self.cosign);
-        e.fixed(&self.signature);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            node: NodeId(d.varint()?),
-            attest: d.array()?,
-            cosign: d.array()?,
-            signature: d.array()?,
-        })
-    }
-}
-
-impl LeaseExpired {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(self.node.0).fixed(self.boot.as_bytes());
-        e.varint(self.epoch).varint(self.waited_ms).varint(self.time.0);
-        e.varint(self.by.0).fixed(&self.signature);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            node: NodeId(d.varint()?),
-            boot: BootId(d.array()?),
-            epoch: d.varint()?,
-            waited_ms: d.varint()?,
-            time: TimeMs(d.varint()?),
-            by: NodeId(d.varint()?),
-            signature: d.array()?,
-        })
-    }
-}
-
-impl VaultRolledBack {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(self.node.0).fixed(self.boot.as_bytes());
-        e.varint(self.epoch).varint(u64::from(self.attempt));
-        e.fixed(&self.signature);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            node: NodeId(d.varint()?),
-            boot: BootId(d.array()?),
-            epoch: d.varint()?,
-            attempt: d.varint_u32()?,
-            signature: d.array()?,
-        })
     }
 }

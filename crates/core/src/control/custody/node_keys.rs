@@ -5,10 +5,11 @@
 //! of its own. Verification uses no randomness and reads only the state, so every replica gets the same
 //! result.
 
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, limits};
+use eunoe_types::{Fault, NodeId, limits};
 
+use crate::encoding::row;
 use crate::state_view::decoded;
-use crate::{FORMAT, StateView, known_format, table};
+use crate::{StateView, table};
 
 /// Public keys of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,29 +24,11 @@ pub struct NodeKeys {
     pub cosign: [u8; 32],
 }
 
+row! { NodeKeys { node, leaf, attest, cosign } }
+
 impl NodeKeys {
     pub(crate) fn key(node: NodeId) -> Vec<u8> {
         table::key(table::NODE_KEYS, &[&node.0.to_be_bytes()])
-    }
-
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(82);
-        e.u8(FORMAT).varint(self.node.0).varint(self.leaf);
-        e.fixed(&self.attest).fixed(&self.cosign);
-        e.finish()
-    }
-
-    pub(crate) fn decode(row: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(row);
-        known_format(&mut d)?;
-        let keys = Self {
-            node: NodeId(d.varint()?),
-            leaf: d.varint()?,
-            attest: d.array()?,
-            cosign: d.array()?,
-        };
-        d.finish()?;
-        Ok(keys)
     }
 }
 

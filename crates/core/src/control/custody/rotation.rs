@@ -1,12 +1,13 @@
 //! The row that records a requested root rotation. The operator names the epoch whose root to replace, which
 //! makes the request idempotent.
 
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault};
+use eunoe_types::Fault;
 
 use crate::control::erasure::full_rekey::pages_to_replace;
 use crate::control::query::epoch;
+use crate::encoding::row;
 use crate::state_view::decoded;
-use crate::{FORMAT, StateView, known_format, table};
+use crate::{StateView, table};
 
 /// The latest epoch whose root an operator asked to rotate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,23 +15,11 @@ pub(crate) struct RotationRow {
     pub(crate) epoch: u64,
 }
 
+row! { RotationRow { epoch } }
+
 impl RotationRow {
     pub(crate) fn key() -> Vec<u8> {
         table::key(table::ROTATION, &[])
-    }
-
-    pub(crate) fn encode(self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(9);
-        e.u8(FORMAT).varint(self.epoch);
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let epoch = d.varint()?;
-        d.finish()?;
-        Ok(Self { epoch })
     }
 }
 

@@ -1,8 +1,9 @@
 //! Rows of roots, and of the nodes that may hold their shares or have them in memory.
 
-use eunoe_types::{BootId, DecodeError, Decoder, Encoder, NodeId, limits};
+use eunoe_types::{BootId, DecodeError, Decoder, NodeId, limits};
 
-use crate::{FORMAT, known_format, table};
+use crate::encoding::{List, fields, row};
+use crate::table;
 
 /// Sentinel epoch: the node holds no share and no root at all.
 pub const HOLDS_NONE: u64 = u64::MAX;
@@ -22,6 +23,8 @@ pub struct Sharing {
     pub threshold: u8,
 }
 
+fields! { Sharing { holders: List(limits::ROOT_HOLDERS_MAX), threshold } }
+
 /// A node's process that is about to receive a root.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Process {
@@ -34,6 +37,8 @@ pub struct Process {
     pub lease_ms: u64,
 }
 
+fields! { Process { node, boot, lease_ms } }
+
 /// The commitments to a root, and the holders whose vaults store their shares of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RootCommitments {
@@ -43,6 +48,14 @@ pub struct RootCommitments {
     pub sub_keys: Vec<[u8; 32]>,
     /// Holders that stored their share durably and read it back.
     pub stored_by: Vec<NodeId>,
+}
+
+fields! {
+    RootCommitments {
+        root_commit,
+        sub_keys: List(SUB_KEYS_MAX),
+        stored_by: List(limits::ROOT_HOLDERS_MAX),
+    }
 }
 
 /// A root of which holders may still have shares.
@@ -57,6 +70,8 @@ pub struct RootRow {
     /// Nodes that reconstructed it from vaults and verified the key trees under it.
     pub verified: Vec<NodeId>,
 }
+
+row! { RootRow { unwraps_epoch, sharing, commitments, verified: List(limits::ROOT_HOLDERS_MAX) } }
 
 /// A node that may hold shares of roots in its vault, or roots in memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,6 +99,20 @@ pub struct HolderRow {
     pub evidence_leaf: u64,
 }
 
+row! {
+    HolderRow {
+        share,
+        memory,
+        memory_by_lease,
+        boot,
+        lease_ms,
+        retired,
+        unattested_before,
+        evidence_before,
+        evidence_leaf,
+    }
+}
+
 /// What the transparency log records as destroyed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SummaryRow {
@@ -95,30 +124,11 @@ pub struct SummaryRow {
     pub purged: u64,
 }
 
+row! { SummaryRow { destroyed_before, full_before, purged } }
+
 impl SummaryRow {
     pub(crate) fn key() -> Vec<u8> {
         table::key(table::SUMMARY, &[])
-    }
-
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(16);
-        e.u8(FORMAT)
-            .varint(self.destroyed_before)
-            .varint(self.full_before)
-            .varint(self.purged);
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            destroyed_before: d.varint()?,
-            full_before: d.varint()?,
-            purged: d.varint()?,
-        };
-        d.finish()?;
-        Ok(row)
     }
 }
 
@@ -141,67 +151,12 @@ impl Sharing {
         let missed = usize::from(self.threshold).saturating_sub(1);
         (0..missed).fold(1, |product, taken| product * (count - taken) / (taken + 1))
     }
-
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        encode_nodes(e, &self.holders);
-        e.u8(self.threshold);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            holders: decode_nodes(d)?,
-            threshold: d.u8()?,
-        })
-    }
 }
 
 impl Process {
     /// Whether the lease length is within the allowed range.
     pub fn has_valid_lease(&self) -> bool {
         (1..=u64::from(limits::LEASE_S_MAX) * 1_000).contains(&self.lease_ms)
-    }
-
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(self.node.0)
-            .fixed(self.boot.as_bytes())
-            .varint(self.lease_ms);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            node: NodeId(d.varint()?),
-            boot: BootId(d.array()?),
-            lease_ms: d.varint()?,
-        })
-    }
-}
-
-fn encode_nodes(e: &mut Encoder, nodes: &[NodeId]) {
-    e.varint(nodes.len() as u64);
-    nodes.iter().for_each(|node| {
-        e.varint(node.0);
-    });
-}
-
-fn decode_nodes(d: &mut Decoder<'_>) -> Result<Vec<NodeId>, DecodeError> {
-    d.list(limits::ROOT_HOLDERS_MAX, |d| Ok(NodeId(d.varint()?)))
-}
-
-impl RootCommitments {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.fixed(&self.root_commit).varint(self.sub_keys.len() as u64);
-        self.sub_keys.iter().for_each(|commitment| {
-            e.fixed(commitment);
-        });
-        encode_nodes(e, &self.stored_by);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            root_commit: d.array()?,
-            sub_keys: d.list(SUB_KEYS_MAX, |d| d.array())?,
-            stored_by: decode_nodes(d)?,
-        })
     }
 }
 
@@ -226,35 +181,6 @@ impl RootRow {
         let name = (u64::from_be_bytes(d.array()?), u64::from_be_bytes(d.array()?));
         d.finish()?;
         Ok(name)
-    }
-
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(256);
-        self.sharing.encode(e.u8(FORMAT).varint(self.unwraps_epoch));
-        match &self.commitments {
-            None => {
-                e.u8(0);
-            }
-            Some(commitments) => commitments.encode(e.u8(1)),
-        }
-        encode_nodes(&mut e, &self.verified);
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            unwraps_epoch: d.varint()?,
-            sharing: Sharing::decode(&mut d)?,
-            commitments: match d.flag()? {
-                false => None,
-                true => Some(RootCommitments::decode(&mut d)?),
-            },
-            verified: decode_nodes(&mut d)?,
-        };
-        d.finish()?;
-        Ok(row)
     }
 }
 
@@ -296,37 +222,5 @@ impl HolderRow {
     pub(crate) fn node_of(key: &[u8]) -> Result<NodeId, DecodeError> {
         let tail = key.last_chunk::<8>().ok_or(DecodeError::Truncated)?;
         Ok(NodeId(u64::from_be_bytes(*tail)))
-    }
-
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(64);
-        e.u8(FORMAT)
-            .varint(self.share)
-            .varint(self.memory)
-            .varint(self.memory_by_lease);
-        e.fixed(self.boot.as_bytes()).varint(self.lease_ms);
-        e.u8(u8::from(self.retired))
-            .varint(self.unattested_before)
-            .varint(self.evidence_before)
-            .varint(self.evidence_leaf);
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            share: d.varint()?,
-            memory: d.varint()?,
-            memory_by_lease: d.varint()?,
-            boot: BootId(d.array()?),
-            lease_ms: d.varint()?,
-            retired: d.flag()?,
-            unattested_before: d.varint()?,
-            evidence_before: d.varint()?,
-            evidence_leaf: d.varint()?,
-        };
-        d.finish()?;
-        Ok(row)
     }
 }

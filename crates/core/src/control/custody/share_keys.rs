@@ -1,15 +1,16 @@
 //! The public keys to which later shares are encrypted for holders that are away
 //! (docs/design/erasure.md#absent-holders). They need [`crate::Capability::DeferredShares`].
 
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, limits};
+use eunoe_types::{Fault, NodeId, limits};
 
 use super::row::RootRow;
 use crate::control::backup::sets::last_export;
 use crate::control::erasure::query::holder;
 use crate::control::query::epoch;
 use crate::control::scan::prefixed;
+use crate::encoding::{List, fields, row};
 use crate::state_view::decoded;
-use crate::{FORMAT, ScanRange, StateView, known_format, table};
+use crate::{ScanRange, StateView, table};
 
 /// The public key that a holder's share defines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,6 +23,8 @@ pub struct ShareKey {
     pub public: [u8; 32],
 }
 
+fields! { ShareKey { node, root, public } }
+
 /// The share keys of a root's holders.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShareKeys {
@@ -31,6 +34,14 @@ pub struct ShareKeys {
     pub keys: Vec<ShareKey>,
     /// The keys of absent nodes that this root does not need as holders. A later one may.
     pub reserve: Vec<ShareKey>,
+}
+
+row! {
+    ShareKeys {
+        root,
+        keys: List(limits::ROOT_HOLDERS_MAX),
+        reserve: List(limits::ROOT_HOLDERS_MAX),
+    }
 }
 
 impl ShareKeys {
@@ -56,53 +67,13 @@ impl ShareKeys {
     pub(crate) fn key(root_key: &[u8]) -> Vec<u8> {
         table::key(table::SHARE_KEYS, &[root_key.get(1..).unwrap_or_default()])
     }
-
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(self.root.0).varint(self.root.1.into());
-        for keys in [&self.keys, &self.reserve] {
-            e.varint(keys.len() as u64);
-            for key in keys {
-                e.varint(key.node.0).varint(key.root.0).varint(key.root.1.into());
-                e.fixed(&key.public);
-            }
-        }
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        let key = |d: &mut Decoder<'_>| {
-            Ok(ShareKey {
-                node: NodeId(d.varint()?),
-                root: (d.varint()?, d.varint_u32()?),
-                public: d.array()?,
-            })
-        };
-        Ok(Self {
-            root: (d.varint()?, d.varint_u32()?),
-            keys: d.list(limits::ROOT_HOLDERS_MAX, key)?,
-            reserve: d.list(limits::ROOT_HOLDERS_MAX, key)?,
-        })
-    }
-
-    pub(crate) fn encode_row(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(256);
-        self.encode(e.u8(FORMAT));
-        e.finish()
-    }
-
-    pub(crate) fn decode_row(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let keys = Self::decode(&mut d)?;
-        d.finish()?;
-        Ok(keys)
-    }
 }
 
 /// Returns the share keys of a root. A realm's first root, the root of a restore and roots from before
 /// cluster version 8 have none on record until a leader adds them.
 pub fn share_keys(view: &dyn StateView, epoch: u64, attempt: u64) -> Result<Option<ShareKeys>, Fault> {
     let key = ShareKeys::key(&RootRow::key(epoch, attempt));
-    decoded(view, &key, ShareKeys::decode_row)
+    decoded(view, &key, ShareKeys::decode)
 }
 
 /// Returns the share keys of the current root.

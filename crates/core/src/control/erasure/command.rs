@@ -2,6 +2,8 @@
 
 use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, Kid, RequesterMac, TimeMs, limits};
 
+use crate::encoding::{Checked, List, fields};
+
 /// The erasure reason for a data subject's request, as numbered in the API.
 pub const REASON_SUBJECT_REQUEST: u8 = 1;
 /// The erasure reason for expired keys, as numbered in the API.
@@ -52,10 +54,26 @@ pub struct RequestErasure {
     pub time: TimeMs,
 }
 
+fields! {
+    RequestErasure {
+        id,
+        target,
+        tenant,
+        requester,
+        two_people,
+        reason,
+        urgent,
+        hold_s: Checked(|hold_s: &u32| *hold_s <= limits::HOLD_S_MAX),
+        same_name_keys: List(limits::NAME_SLOTS_MAX as usize),
+        nonce,
+        time,
+    }
+}
+
 /// The tag of [`CancelErasure`] without the newest tenant.
-pub(crate) const CANCEL: u8 = 16;
+const CANCEL: u8 = 16;
 /// The tag of [`CancelErasure`] with the newest tenant.
-pub(crate) const CANCEL_WITH_NEWEST_TENANT: u8 = 18;
+const CANCEL_WITH_NEWEST_TENANT: u8 = 18;
 
 /// Cancels an erasure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,47 +87,8 @@ pub struct CancelErasure {
     pub time: TimeMs,
 }
 
-impl RequestErasure {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.fixed(self.id.as_bytes()).fixed(self.target.as_bytes());
-        e.fixed(self.tenant.as_bytes()).fixed(&self.requester.0);
-        e.u8(u8::from(self.two_people))
-            .u8(self.reason)
-            .u8(u8::from(self.urgent));
-        e.varint(u64::from(self.hold_s))
-            .varint(self.same_name_keys.len() as u64);
-        self.same_name_keys.iter().for_each(|kid| {
-            e.fixed(kid.as_bytes());
-        });
-        match &self.nonce {
-            None => e.u8(0),
-            Some(nonce) => e.u8(1).fixed(nonce),
-        };
-        e.varint(self.time.0);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            id: ErasureId(d.array()?),
-            target: Kid(d.array()?),
-            tenant: Kid(d.array()?),
-            requester: RequesterMac(d.array()?),
-            two_people: d.flag()?,
-            reason: d.u8()?,
-            urgent: d.flag()?,
-            hold_s: match d.varint_u32()? {
-                hold_s if hold_s <= limits::HOLD_S_MAX => hold_s,
-                _ => return Err(DecodeError::Range),
-            },
-            same_name_keys: d.list(limits::NAME_SLOTS_MAX as usize, |d| Ok(Kid(d.array()?)))?,
-            nonce: d.flag()?.then(|| d.array()).transpose()?,
-            time: TimeMs(d.varint()?),
-        })
-    }
-}
-
 impl CancelErasure {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
+    pub(crate) fn put_tagged(&self, e: &mut Encoder) {
         match self.newest_tenant {
             None => e.u8(CANCEL).fixed(self.id.as_bytes()),
             Some(newest) => e
@@ -120,13 +99,16 @@ impl CancelErasure {
         e.varint(self.time.0);
     }
 
-    pub(crate) fn decode(d: &mut Decoder<'_>, tag: u8) -> Result<Self, DecodeError> {
-        Ok(Self {
+    pub(crate) fn take_tagged(tag: u8, d: &mut Decoder<'_>) -> Result<Option<Self>, DecodeError> {
+        if !matches!(tag, CANCEL | CANCEL_WITH_NEWEST_TENANT) {
+            return Ok(None);
+        }
+        Ok(Some(Self {
             id: ErasureId(d.array()?),
             newest_tenant: (tag == CANCEL_WITH_NEWEST_TENANT)
                 .then(|| d.varint())
                 .transpose()?,
             time: TimeMs(d.varint()?),
-        })
+        }))
     }
 }

@@ -2,12 +2,12 @@
 //! [`NodeAttestation`](crate::control::NodeAttestation).
 
 use eunoe_merkle::{leaf_hash, node_hash};
-use eunoe_types::{DecodeError, Decoder, Encoder, Kid, NodeId, TimeMs, limits};
+use eunoe_types::{DecodeError, Kid, NodeId, TimeMs, limits};
 
-use super::row::{decode_pending, encode_pending};
 use crate::control::custody::row::{Process, RootCommitments, Sharing};
 use crate::control::keys::command::Page;
-use crate::control::transparency::log_key::{NextLogKey, decode_next, encode_next};
+use crate::control::transparency::log_key::NextLogKey;
+use crate::encoding::{Checked, List, fields, value};
 
 /// Maximum number of pages in one chunk.
 const PAGES_MAX: usize = 1_024;
@@ -33,6 +33,17 @@ pub struct StartEpoch {
     pub sharing: Sharing,
 }
 
+fields! {
+    StartEpoch {
+        epoch,
+        attempt,
+        keys: List(limits::EPOCH_ERASURES_MAX),
+        pages: List(2 * limits::EPOCH_ERASURES_MAX),
+        recipients: List(limits::HOLDERS_MAX),
+        sharing,
+    }
+}
+
 /// Part of an attempt's output. Everything is encrypted under the new root or a key wrapped by it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct EpochChunk<'a> {
@@ -45,6 +56,8 @@ pub struct EpochChunk<'a> {
     /// Rows of the replaced leaf pages.
     pub rows: Vec<EpochLeafRow<'a>>,
 }
+
+fields! { EpochChunk<'a> { attempt, number, pages: List(PAGES_MAX), rows: List(ROWS_MAX) } }
 
 /// A row of a replaced leaf page.
 #[derive(Clone, Debug, PartialEq)]
@@ -59,6 +72,8 @@ pub struct EpochLeafRow<'a> {
     pub sealed: &'a [u8],
 }
 
+fields! { EpochLeafRow<'a> { tree, page, tag, sealed } }
+
 /// Records the commitments to an attempt's root and the holders whose vaults store their shares.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShareEpoch {
@@ -69,6 +84,8 @@ pub struct ShareEpoch {
     /// The key that signs the transparency log from this epoch on, if it changes.
     pub log_key: Option<NextLogKey>,
 }
+
+fields! { ShareEpoch { attempt, commitments, log_key } }
 
 /// The irreversible step of a re-key: the new root becomes the current one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,6 +98,8 @@ pub struct SwitchEpoch {
     pub time: TimeMs,
 }
 
+fields! { SwitchEpoch { attempt, digest, time } }
+
 /// The kind of evidence that a node's vault and memory are destroyed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EvidenceKind {
@@ -91,6 +110,8 @@ pub enum EvidenceKind {
     /// A statement from the machine's provider.
     ProviderStatement,
 }
+
+value! { EvidenceKind: |it, e| e.u8(it.tag()), |d| Self::from_tag(d.u8()?) }
 
 /// Records that a removed node's shares and memory are permanently destroyed. This is an operator's claim,
 /// backed by evidence, and not an attestation by the node.
@@ -108,90 +129,13 @@ pub struct Decommission {
     pub time: TimeMs,
 }
 
-impl StartEpoch {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(self.epoch).varint(u64::from(self.attempt));
-        encode_pending(e, &self.keys, &self.pages);
-        e.varint(self.recipients.len() as u64);
-        self.recipients.iter().for_each(|process| process.encode(e));
-        self.sharing.encode(e);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        let epoch = d.varint()?;
-        let attempt = d.varint_u32()?;
-        let (keys, pages) = decode_pending(d)?;
-        let recipients = d.list(limits::HOLDERS_MAX, Process::decode)?;
-        Ok(Self {
-            epoch,
-            attempt,
-            keys,
-            pages,
-            recipients,
-            sharing: Sharing::decode(d)?,
-        })
-    }
-}
-
-impl<'a> EpochChunk<'a> {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(u64::from(self.attempt)).varint(u64::from(self.number));
-        e.varint(self.pages.len() as u64);
-        self.pages.iter().for_each(|page| page.encode(e));
-        e.varint(self.rows.len() as u64);
-        self.rows.iter().for_each(|row| {
-            e.u8(row.tree)
-                .varint(u64::from(row.page))
-                .fixed(&row.tag)
-                .bytes(row.sealed);
-        });
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            attempt: d.varint_u32()?,
-            number: d.varint_u32()?,
-            pages: d.list(PAGES_MAX, Page::decode)?,
-            rows: d.list(ROWS_MAX, |d| {
-                Ok(EpochLeafRow {
-                    tree: d.u8()?,
-                    page: d.varint_u32()?,
-                    tag: d.array()?,
-                    sealed: d.bytes()?,
-                })
-            })?,
-        })
-    }
-}
-
-impl ShareEpoch {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        self.commitments.encode(e.varint(u64::from(self.attempt)));
-        encode_next(self.log_key, e);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            attempt: d.varint_u32()?,
-            commitments: RootCommitments::decode(d)?,
-            log_key: decode_next(d)?,
-        })
-    }
-}
-
-impl SwitchEpoch {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(u64::from(self.attempt))
-            .fixed(&self.digest)
-            .varint(self.time.0);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            attempt: d.varint_u32()?,
-            digest: d.array()?,
-            time: TimeMs(d.varint()?),
-        })
+fields! {
+    Decommission {
+        node,
+        evidence,
+        kind,
+        recorded_by: Checked(|name: &String| is_plain(name)),
+        time,
     }
 }
 
@@ -225,26 +169,6 @@ impl EvidenceKind {
 pub fn is_plain(name: &str) -> bool {
     let is_allowed = |byte: u8| matches!(byte, b' '..=b'~') && byte != b'"' && byte != b'\\';
     (1..=RECORDED_BY_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed)
-}
-
-impl Decommission {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(self.node.0).fixed(&self.evidence).u8(self.kind.tag());
-        e.text(&self.recorded_by).varint(self.time.0);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            node: NodeId(d.varint()?),
-            evidence: d.array()?,
-            kind: EvidenceKind::from_tag(d.u8()?)?,
-            recorded_by: match d.text()? {
-                by if is_plain(by) => by.to_owned(),
-                _ => return Err(DecodeError::Range),
-            },
-            time: TimeMs(d.varint()?),
-        })
-    }
 }
 
 /// Extends the digest over an attempt's chunks, which covers each command's bytes in order.

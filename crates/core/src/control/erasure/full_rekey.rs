@@ -3,13 +3,14 @@
 //! So until the last page has a new key, an attacker with an old root and the trees of that time can decrypt
 //! records created after a root change.
 
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, limits};
+use eunoe_types::{DecodeError, Fault, NodeId, limits};
 
 use crate::control::custody::row::HolderRow;
 use crate::control::query::{genesis, index_of};
 use crate::control::scan::prefixed;
+use crate::encoding::row;
 use crate::state_view::decoded;
-use crate::{FORMAT, StateView, known_format, table};
+use crate::{StateView, table};
 
 /// Both trees, as numbered by the crypto crate.
 const TREES: [u8; 2] = [1, 2];
@@ -23,26 +24,11 @@ pub(crate) struct FullRekeyRow {
     pub(crate) done: u32,
 }
 
+row! { FullRekeyRow { since, done } }
+
 impl FullRekeyRow {
     pub(crate) fn key() -> Vec<u8> {
         vec![table::FULL_REKEY]
-    }
-
-    pub(crate) fn encode(self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(16);
-        e.u8(FORMAT).varint(self.since).varint(self.done.into());
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            since: d.varint()?,
-            done: d.varint_u32()?,
-        };
-        d.finish()?;
-        Ok(row)
     }
 }
 

@@ -12,15 +12,16 @@
 //! and the last first attestation was committed. No node can receive the ciphertext after that.
 
 use eunoe_evidence::Statement;
-use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, Fault, Kid, NodeId, TimeMs};
+use eunoe_types::{ErasureId, Fault, Kid, NodeId, TimeMs};
 
 use super::row::{ErasureRow, ErasureState, kid_of};
 use crate::control::custody::attestation::{NodeAttestation, signature};
 use crate::control::query::{admitted, index_of};
 use crate::control::scan::range;
 use crate::control::transparency::event::Event;
+use crate::encoding::{fields, row};
 use crate::state_view::decoded;
-use crate::{FORMAT, Row, ScanRange, StateView, known_format, table};
+use crate::{Row, ScanRange, StateView, table};
 
 /// The number of erased keys that a node's files are purged of.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -30,6 +31,8 @@ pub struct PurgeStatusRow {
     /// Purged including transfers in flight, as attested in the current round.
     pub settled: u64,
 }
+
+row! { PurgeStatusRow { clean, settled } }
 
 /// A node's attestation that its files are purged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,48 +47,11 @@ pub struct AttestPurged {
     pub signature: [u8; 64],
 }
 
+fields! { AttestPurged { node, files, time, signature } }
+
 impl PurgeStatusRow {
     pub(crate) fn key(node: NodeId) -> Vec<u8> {
         table::key(table::PURGE_STATUS, &[&node.0.to_be_bytes()])
-    }
-
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(12);
-        e.u8(FORMAT).varint(self.clean).varint(self.settled);
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            clean: d.varint()?,
-            settled: d.varint()?,
-        };
-        d.finish()?;
-        Ok(row)
-    }
-}
-
-impl AttestPurged {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(self.node.0)
-            .varint(self.files.clean)
-            .varint(self.files.settled)
-            .varint(self.time.0);
-        e.fixed(&self.signature);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            node: NodeId(d.varint()?),
-            files: PurgeStatusRow {
-                clean: d.varint()?,
-                settled: d.varint()?,
-            },
-            time: TimeMs(d.varint()?),
-            signature: d.array()?,
-        })
     }
 }
 

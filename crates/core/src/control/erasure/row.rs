@@ -1,9 +1,10 @@
 //! Erasure and epoch rows.
 
 use eunoe_evidence::Grade;
-use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, Kid, RequesterMac, TimeMs, limits};
+use eunoe_types::{DecodeError, ErasureId, Kid, RequesterMac, TimeMs, limits};
 
-use crate::{FORMAT, known_format, table};
+use crate::encoding::{List, fields, row, variants};
+use crate::table;
 
 /// The state of an erasure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +47,25 @@ pub enum ErasureState {
     },
 }
 
+variants! {
+    ErasureState {
+        1 => Requested,
+        2 => Fenced,
+        3 => Rekeyed { epoch, time },
+        4 => Destroyed { epoch, rekeyed, time, full, grade },
+        5 => Cancelling { time },
+        6 => Cancelled { time },
+    }
+}
+
+variants! {
+    Grade {
+        1 => Evidence,
+        2 => Threshold,
+        3 => Full,
+    }
+}
+
 /// What an erasure with fenced keys is waiting for. The discriminants are part of the on-disk format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
@@ -65,6 +85,8 @@ pub struct ReinstatedRow {
     /// The keys reinstated by the last such command.
     pub kids: Vec<Kid>,
 }
+
+row! { ReinstatedRow { number, kids: List(limits::EXPAND_KEYS_MAX + 1) } }
 
 /// An erasure. No field reveals the target's name.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,6 +128,28 @@ pub struct ErasureRow {
     pub purged: Option<TimeMs>,
 }
 
+row! {
+    ErasureRow {
+        number,
+        kind,
+        state,
+        reason,
+        urgent,
+        hold_s,
+        target,
+        tenant,
+        requester,
+        commit,
+        requested,
+        fenced,
+        keys,
+        left,
+        expanding,
+        last_erased,
+        purged,
+    }
+}
+
 /// The state of the current epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EpochRow {
@@ -121,6 +165,8 @@ pub struct EpochRow {
     pub pending: Option<PendingEpoch>,
 }
 
+row! { EpochRow { epoch, attempt, root_commit, last_attempt, pending } }
+
 /// The next epoch, which attempt `last_attempt` is preparing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PendingEpoch {
@@ -130,6 +176,8 @@ pub struct PendingEpoch {
     pub digest: [u8; 32],
 }
 
+fields! { PendingEpoch { chunks, digest } }
+
 /// The keys that the pending epoch erases and the pages that it replaces.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PendingRow {
@@ -137,6 +185,13 @@ pub struct PendingRow {
     pub keys: Vec<Kid>,
     /// Leaf pages to replace, as tree and index.
     pub pages: Vec<(u8, u32)>,
+}
+
+row! {
+    PendingRow {
+        keys: List(limits::EPOCH_ERASURES_MAX),
+        pages: List(2 * limits::EPOCH_ERASURES_MAX),
+    }
 }
 
 impl ErasureState {
@@ -171,108 +226,6 @@ impl ErasureRow {
     pub(crate) fn is_rekeyed(&self) -> bool {
         self.left == 0 && self.expanding == 0
     }
-
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(160);
-        e.u8(FORMAT).varint(self.number).u8(self.kind);
-        match self.state {
-            ErasureState::Requested => e.u8(1),
-            ErasureState::Fenced => e.u8(2),
-            ErasureState::Rekeyed { epoch, time } => e.u8(3).varint(epoch).varint(time.0),
-            ErasureState::Destroyed {
-                epoch,
-                rekeyed,
-                time,
-                full,
-                grade,
-            } => {
-                e.u8(4).varint(epoch).varint(rekeyed.0).varint(time.0);
-                match full {
-                    None => e.u8(0),
-                    Some(full) => e.u8(1).varint(full.0),
-                };
-                e.u8(match grade {
-                    Grade::Evidence => 1,
-                    Grade::Threshold => 2,
-                    Grade::Full => 3,
-                })
-            }
-            ErasureState::Cancelling { time } => e.u8(5).varint(time.0),
-            ErasureState::Cancelled { time } => e.u8(6).varint(time.0),
-        };
-        e.u8(self.reason).u8(u8::from(self.urgent));
-        e.varint(u64::from(self.hold_s));
-        e.fixed(self.target.as_bytes()).fixed(self.tenant.as_bytes());
-        e.fixed(&self.requester.0).fixed(&self.commit);
-        e.varint(self.requested.0)
-            .varint(self.fenced.0.0)
-            .varint(self.fenced.1);
-        e.varint(self.keys).varint(self.left).varint(self.expanding);
-        e.varint(self.last_erased);
-        match self.purged {
-            None => e.u8(0),
-            Some(time) => e.u8(1).varint(time.0),
-        };
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            number: d.varint()?,
-            kind: d.u8()?,
-            state: match d.u8()? {
-                1 => ErasureState::Requested,
-                2 => ErasureState::Fenced,
-                3 => ErasureState::Rekeyed {
-                    epoch: d.varint()?,
-                    time: TimeMs(d.varint()?),
-                },
-                4 => ErasureState::Destroyed {
-                    epoch: d.varint()?,
-                    rekeyed: TimeMs(d.varint()?),
-                    time: TimeMs(d.varint()?),
-                    full: match d.flag()? {
-                        false => None,
-                        true => Some(TimeMs(d.varint()?)),
-                    },
-                    grade: match d.u8()? {
-                        1 => Grade::Evidence,
-                        2 => Grade::Threshold,
-                        3 => Grade::Full,
-                        unknown => return Err(DecodeError::UnknownTag(unknown)),
-                    },
-                },
-                5 => ErasureState::Cancelling {
-                    time: TimeMs(d.varint()?),
-                },
-                6 => ErasureState::Cancelled {
-                    time: TimeMs(d.varint()?),
-                },
-                unknown => return Err(DecodeError::UnknownTag(unknown)),
-            },
-            reason: d.u8()?,
-            urgent: d.flag()?,
-            hold_s: d.varint_u32()?,
-            target: Kid(d.array()?),
-            tenant: Kid(d.array()?),
-            requester: RequesterMac(d.array()?),
-            commit: d.array()?,
-            requested: TimeMs(d.varint()?),
-            fenced: (TimeMs(d.varint()?), d.varint()?),
-            keys: d.varint()?,
-            left: d.varint()?,
-            expanding: d.varint()?,
-            last_erased: d.varint()?,
-            purged: match d.flag()? {
-                false => None,
-                true => Some(TimeMs(d.varint()?)),
-            },
-        };
-        d.finish()?;
-        Ok(row)
-    }
 }
 
 impl EpochRow {
@@ -284,103 +237,17 @@ impl EpochRow {
     pub(crate) fn key() -> Vec<u8> {
         table::key(table::EPOCH, &[])
     }
-
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(96);
-        e.u8(FORMAT).varint(self.epoch).varint(self.attempt);
-        e.fixed(&self.root_commit).varint(u64::from(self.last_attempt));
-        match &self.pending {
-            None => e.u8(0),
-            Some(pending) => e.u8(1).varint(u64::from(pending.chunks)).fixed(&pending.digest),
-        };
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            epoch: d.varint()?,
-            attempt: d.varint()?,
-            root_commit: d.array()?,
-            last_attempt: d.varint_u32()?,
-            pending: match d.flag()? {
-                false => None,
-                true => Some(PendingEpoch {
-                    chunks: d.varint_u32()?,
-                    digest: d.array()?,
-                }),
-            },
-        };
-        d.finish()?;
-        Ok(row)
-    }
 }
 
 impl PendingRow {
     pub(crate) fn key() -> Vec<u8> {
         table::key(table::PENDING, &[])
     }
-
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(16 + 16 * self.keys.len() + 6 * self.pages.len());
-        encode_pending(e.u8(FORMAT), &self.keys, &self.pages);
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let (keys, pages) = decode_pending(&mut d)?;
-        d.finish()?;
-        Ok(Self { keys, pages })
-    }
-}
-
-/// Encodes the keys and leaf pages of a re-key, for commands and rows.
-pub(super) fn encode_pending(e: &mut Encoder, keys: &[Kid], pages: &[(u8, u32)]) {
-    e.varint(keys.len() as u64);
-    keys.iter().for_each(|kid| {
-        e.fixed(kid.as_bytes());
-    });
-    e.varint(pages.len() as u64);
-    pages.iter().for_each(|(tree, page)| {
-        e.u8(*tree).varint(u64::from(*page));
-    });
-}
-
-/// The keys and leaf pages of a re-key. Each key has a page in each of the two trees.
-type Pending = (Vec<Kid>, Vec<(u8, u32)>);
-
-pub(super) fn decode_pending(d: &mut Decoder<'_>) -> Result<Pending, DecodeError> {
-    let keys = d.list(limits::EPOCH_ERASURES_MAX, |d| Ok(Kid(d.array()?)))?;
-    let pages = d.list(2 * limits::EPOCH_ERASURES_MAX, |d| Ok((d.u8()?, d.varint_u32()?)))?;
-    Ok((keys, pages))
 }
 
 impl ReinstatedRow {
     pub(crate) fn key() -> Vec<u8> {
         table::key(table::REINSTATED, &[])
-    }
-
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(16 + 16 * self.kids.len());
-        e.u8(FORMAT).varint(self.number).varint(self.kids.len() as u64);
-        self.kids.iter().for_each(|kid| {
-            e.fixed(kid.as_bytes());
-        });
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            number: d.varint()?,
-            kids: d.list(limits::EXPAND_KEYS_MAX + 1, |d| Ok(Kid(d.array()?)))?,
-        };
-        d.finish()?;
-        Ok(row)
     }
 }
 

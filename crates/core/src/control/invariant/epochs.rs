@@ -156,7 +156,7 @@ pub(super) fn holder(
 
 /// Checks that share keys belong to a root, and that there is one for each of its holders.
 pub(super) fn share_keys(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Result<(), Unchecked> {
-    let ShareKeys { root, keys, .. } = ShareKeys::decode_row(value)?;
+    let ShareKeys { root, keys, .. } = ShareKeys::decode(value)?;
     let root = related_row(view, &RootRow::key(root.0, root.1.into()), RootRow::decode)?;
     let nodes = keys.iter().map(|key| &key.node);
     pass.expect(

@@ -1,8 +1,9 @@
 //! Key tree pages, rows and new keys as they appear in commands: encrypted, with their public commitments.
 
-use eunoe_types::{Bucket, DecodeError, Decoder, Encoder, Kid};
+use eunoe_types::{Bucket, Kid};
 
-use crate::control::row::{PageName, encode_bucket, optional_bucket, optional_kid};
+use crate::control::row::PageName;
+use crate::encoding::{List, fields};
 
 /// Maximum number of rows per key: its record and its index row.
 const ROWS_OF_KEY_MAX: usize = 2;
@@ -15,6 +16,8 @@ pub struct Page<'a> {
     /// Its ciphertext.
     pub sealed: &'a [u8],
 }
+
+fields! { Page<'a> { name, sealed } }
 
 /// A key to create.
 #[derive(Clone, Debug, PartialEq)]
@@ -40,6 +43,20 @@ pub struct NewKey<'a> {
     pub rows: Vec<NewRow<'a>>,
 }
 
+fields! {
+    NewKey<'a> {
+        kid,
+        kind,
+        parent,
+        commit,
+        key_commit,
+        epoch,
+        reinstatements,
+        bucket,
+        rows: List(ROWS_OF_KEY_MAX),
+    }
+}
+
 /// A row of a key tree.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NewRow<'a> {
@@ -56,58 +73,4 @@ pub struct NewRow<'a> {
     pub sealed: &'a [u8],
 }
 
-impl<'a> Page<'a> {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        self.name.encode(e);
-        e.bytes(self.sealed);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            name: PageName::decode(d)?,
-            sealed: d.bytes()?,
-        })
-    }
-}
-
-impl<'a> NewKey<'a> {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.fixed(self.kid.as_bytes()).u8(self.kind);
-        match &self.parent {
-            None => e.u8(0),
-            Some(parent) => e.u8(1).fixed(parent.as_bytes()),
-        };
-        e.fixed(&self.commit).fixed(&self.key_commit);
-        e.varint(self.epoch).varint(self.reinstatements);
-        encode_bucket(e, self.bucket);
-        e.varint(self.rows.len() as u64);
-        self.rows.iter().for_each(|row| {
-            e.u8(row.tree)
-                .varint(u64::from(row.page))
-                .varint(u64::from(row.generation));
-            e.fixed(&row.tag).bytes(row.sealed);
-        });
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            kid: Kid(d.array()?),
-            kind: d.u8()?,
-            parent: optional_kid(d)?,
-            commit: d.array()?,
-            key_commit: d.array()?,
-            epoch: d.varint()?,
-            reinstatements: d.varint()?,
-            bucket: optional_bucket(d)?,
-            rows: d.list(ROWS_OF_KEY_MAX, |d| {
-                Ok(NewRow {
-                    tree: d.u8()?,
-                    page: d.varint_u32()?,
-                    generation: d.varint_u32()?,
-                    tag: d.array()?,
-                    sealed: d.bytes()?,
-                })
-            })?,
-        })
-    }
-}
+fields! { NewRow<'a> { tree, page, generation, tag, sealed } }

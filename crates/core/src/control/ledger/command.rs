@@ -3,6 +3,7 @@
 use eunoe_types::{BootId, DecodeError, Decoder, Encoder, NodeId, TimeMs};
 
 use super::gap::Run;
+use crate::encoding::Field;
 
 /// A change to what the access ledger may lack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,17 +18,12 @@ pub enum LedgerCommand {
     Lose(TimeMs, TimeMs),
 }
 
-impl LedgerCommand {
-    /// The loss of everything that was stored after `saved`, which includes the accesses of the minute before.
-    pub fn loss_after(saved: TimeMs, now: TimeMs) -> Self {
-        Self::Lose(TimeMs(saved.0.saturating_sub(60_000)), now)
-    }
-
-    pub(crate) fn encode(self, e: &mut Encoder) {
+impl Field<'_> for LedgerCommand {
+    fn put(&self, e: &mut Encoder) {
         let with_run = |e: &mut Encoder, run: Run| {
             e.varint(run.node.0).fixed(&run.boot.0);
         };
-        match self {
+        match *self {
             Self::Mark(run, time) => with_run(e.u8(1).varint(time.0), run),
             Self::Close(run) => with_run(e.u8(2), run),
             Self::End(run, time) => with_run(e.u8(3).varint(time.0), run),
@@ -35,7 +31,7 @@ impl LedgerCommand {
         }
     }
 
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+    fn take(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         let run = |d: &mut Decoder<'_>| {
             let node = NodeId(d.varint()?);
             let boot = BootId(d.array()?);
@@ -50,5 +46,12 @@ impl LedgerCommand {
             4 => Self::Lose(TimeMs(d.varint()?), TimeMs(d.varint()?)),
             unknown => return Err(DecodeError::UnknownTag(unknown)),
         })
+    }
+}
+
+impl LedgerCommand {
+    /// The loss of everything that was stored after `saved`, which includes the accesses of the minute before.
+    pub fn loss_after(saved: TimeMs, now: TimeMs) -> Self {
+        Self::Lose(TimeMs(saved.0.saturating_sub(60_000)), now)
     }
 }

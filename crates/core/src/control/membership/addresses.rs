@@ -3,11 +3,12 @@
 //! An operator sets them, or the node reports its own entry in its configuration. The group keeps each node's
 //! last report and follows only what changed since, so an unedited file never undoes an operator's command.
 
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId};
+use eunoe_types::{Fault, NodeId};
 
 use crate::control::row::{ADDRESS_BYTES_MAX, NodeRow};
+use crate::encoding::{AtMost, fields, row, variants};
 use crate::state_view::decoded;
-use crate::{FORMAT, StateView, known_format, table};
+use crate::{StateView, table};
 
 /// Where a node is reached. Its identity does not depend on this.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +19,8 @@ pub struct Addresses {
     pub peer: String,
 }
 
+fields! { Addresses { client: AtMost(ADDRESS_BYTES_MAX), peer: AtMost(ADDRESS_BYTES_MAX) } }
+
 /// An operator's change to a node's addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetAddresses {
@@ -26,6 +29,8 @@ pub struct SetAddresses {
     /// The new addresses. An empty one stays as it is.
     pub addresses: Addresses,
 }
+
+fields! { SetAddresses { node, addresses } }
 
 /// A node's report of the addresses that its configuration gives it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,6 +44,8 @@ pub struct ReportAddresses {
     pub has_joined: bool,
 }
 
+fields! { ReportAddresses { node, addresses, has_joined } }
+
 /// A command that may change a node's addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AddressCommand {
@@ -48,8 +55,17 @@ pub enum AddressCommand {
     Report(ReportAddresses),
 }
 
+variants! {
+    AddressCommand {
+        1 => Set(set),
+        2 => Report(report),
+    }
+}
+
 /// A node's last report. `None` if an operator set its addresses before it made one.
 pub(crate) struct ReportRow(pub(crate) Option<Addresses>);
+
+row! { ReportRow { 0 } }
 
 impl Addresses {
     /// The stored addresses of a node.
@@ -58,21 +74,6 @@ impl Addresses {
             client: node.client_address.clone(),
             peer: node.peer_address.clone(),
         }
-    }
-
-    fn encode(&self, e: &mut Encoder) {
-        e.text(&self.client).text(&self.peer);
-    }
-
-    fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        let bounded_text = |d: &mut Decoder<'_>| match d.text()? {
-            text if text.len() <= ADDRESS_BYTES_MAX => Ok(text.to_owned()),
-            _ => Err(DecodeError::Range),
-        };
-        Ok(Self {
-            client: bounded_text(d)?,
-            peer: bounded_text(d)?,
-        })
     }
 }
 
@@ -97,55 +98,8 @@ impl ReportAddresses {
     }
 }
 
-impl AddressCommand {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        match self {
-            Self::Set(set) => set.addresses.encode(e.u8(1).varint(set.node.0)),
-            Self::Report(report) => {
-                report.addresses.encode(e.u8(2).varint(report.node.0));
-                e.u8(u8::from(report.has_joined));
-            }
-        }
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        match d.u8()? {
-            1 => Ok(Self::Set(SetAddresses {
-                node: NodeId(d.varint()?),
-                addresses: Addresses::decode(d)?,
-            })),
-            2 => Ok(Self::Report(ReportAddresses {
-                node: NodeId(d.varint()?),
-                addresses: Addresses::decode(d)?,
-                has_joined: d.flag()?,
-            })),
-            unknown => Err(DecodeError::UnknownTag(unknown)),
-        }
-    }
-}
-
 impl ReportRow {
     pub(crate) fn key(node: NodeId) -> Vec<u8> {
         table::key(table::ADDRESS_REPORT, &[&node.0.to_be_bytes()])
-    }
-
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::new();
-        e.u8(FORMAT).u8(u8::from(self.0.is_some()));
-        if let Some(addresses) = &self.0 {
-            addresses.encode(&mut e);
-        }
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let addresses = match d.flag()? {
-            true => Some(Addresses::decode(&mut d)?),
-            false => None,
-        };
-        d.finish()?;
-        Ok(Self(addresses))
     }
 }

@@ -7,15 +7,16 @@
 //! A suspended node cannot approve: its earlier approvals are deleted and new ones are rejected.
 
 use eunoe_evidence::Statement;
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs};
+use eunoe_types::{Fault, NodeId, TimeMs};
 
 use super::recovery::recovery_holders;
 use super::tls_key::{CertificateClaims, is_new_key};
 use crate::control::custody::attestation::{NodeAttestation, signature};
 use crate::control::query::{admitted, node};
 use crate::control::transparency::event::Event;
+use crate::encoding::{AtMost, fields, row};
 use crate::placement::SITE_BYTES_MAX;
-use crate::{Capability, FORMAT, StateView, known_format, table};
+use crate::{Capability, StateView, table};
 
 /// A node's attestation that the certificate of a joining node is valid.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,6 +37,18 @@ pub struct NodeApproval {
     pub signature: [u8; 64],
 }
 
+fields! {
+    NodeApproval {
+        node,
+        candidate,
+        certificate,
+        spki_sha256,
+        site: AtMost(SITE_BYTES_MAX),
+        time,
+        signature,
+    }
+}
+
 /// A stored approval of a joining node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ApprovalRow {
@@ -44,32 +57,7 @@ pub(crate) struct ApprovalRow {
     pub(crate) time: TimeMs,
 }
 
-fn site(d: &mut Decoder<'_>) -> Result<String, DecodeError> {
-    match d.text()? {
-        site if site.len() <= SITE_BYTES_MAX => Ok(site.to_owned()),
-        _ => Err(DecodeError::Range),
-    }
-}
-
-impl NodeApproval {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(self.node.0).varint(self.candidate.0);
-        e.fixed(&self.certificate).fixed(&self.spki_sha256);
-        e.text(&self.site).varint(self.time.0).fixed(&self.signature);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            node: NodeId(d.varint()?),
-            candidate: NodeId(d.varint()?),
-            certificate: d.array()?,
-            spki_sha256: d.array()?,
-            site: site(d)?,
-            time: TimeMs(d.varint()?),
-            signature: d.array()?,
-        })
-    }
-}
+row! { ApprovalRow { spki_sha256, site: AtMost(SITE_BYTES_MAX), time } }
 
 impl NodeAttestation for NodeApproval {
     signature!();
@@ -109,25 +97,6 @@ impl ApprovalRow {
     pub(crate) fn matches(&self, claims: CertificateClaims<'_>, time: TimeMs, max_age_ms: u64) -> bool {
         let is_recent = time.0.abs_diff(self.time.0) <= max_age_ms;
         is_recent && self.spki_sha256 == *claims.spki_sha256 && self.site == claims.site
-    }
-
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(64);
-        e.u8(FORMAT).fixed(&self.spki_sha256);
-        e.text(&self.site).varint(self.time.0);
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            spki_sha256: d.array()?,
-            site: site(&mut d)?,
-            time: TimeMs(d.varint()?),
-        };
-        d.finish()?;
-        Ok(row)
     }
 }
 

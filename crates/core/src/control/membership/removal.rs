@@ -1,11 +1,12 @@
 //! Removals that have started. The operator's choices are recorded, so that any node can complete one.
 
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId};
+use eunoe_types::{Fault, NodeId};
 
 use crate::control::query::node;
 use crate::control::row::NodeState;
+use crate::encoding::{row, variants};
 use crate::state_view::decoded;
-use crate::{FORMAT, StateView, known_format, table};
+use crate::{StateView, table};
 
 /// An operator's request to remove a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +19,8 @@ pub struct RemovalRequest {
     pub allow_no_spare: bool,
 }
 
+row! { RemovalRequest { node, lost, allow_no_spare } }
+
 /// Starts or withdraws a removal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RemovalCommand {
@@ -26,6 +29,13 @@ pub enum RemovalCommand {
     Start(RemovalRequest),
     /// Withdraws a request to remove this node as lost, because the node responds.
     NotLost(NodeId),
+}
+
+variants! {
+    RemovalCommand {
+        1 => Start(request),
+        2 => NotLost(node),
+    }
 }
 
 impl RemovalRequest {
@@ -40,51 +50,6 @@ impl RemovalRequest {
 
     pub(crate) fn key(node: NodeId) -> Vec<u8> {
         table::key(table::REMOVAL, &[&node.0.to_be_bytes()])
-    }
-
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(16);
-        self.encode_into(e.u8(FORMAT));
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let request = Self::decode_from(&mut d)?;
-        d.finish()?;
-        Ok(request)
-    }
-
-    fn encode_into(&self, e: &mut Encoder) {
-        e.varint(self.node.0)
-            .u8(u8::from(self.lost))
-            .u8(u8::from(self.allow_no_spare));
-    }
-
-    fn decode_from(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            node: NodeId(d.varint()?),
-            lost: d.flag()?,
-            allow_no_spare: d.flag()?,
-        })
-    }
-}
-
-impl RemovalCommand {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        match self {
-            Self::Start(request) => request.encode_into(e.u8(1)),
-            Self::NotLost(node) => drop(e.u8(2).varint(node.0)),
-        }
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        match d.u8()? {
-            1 => Ok(Self::Start(RemovalRequest::decode_from(d)?)),
-            2 => Ok(Self::NotLost(NodeId(d.varint()?))),
-            unknown => Err(DecodeError::UnknownTag(unknown)),
-        }
     }
 }
 

@@ -1,13 +1,14 @@
 //! Revoked TLS keys and tokens (ADR 28).
 
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault, TimeMs};
+use eunoe_types::{Fault, TimeMs};
 
 use crate::control::backup::sets::last_export;
 use crate::control::query::epoch;
 use crate::control::scan::prefixed;
+use crate::encoding::{row, variants};
 use crate::invariant::checks::part;
 use crate::state_view::decoded;
-use crate::{FORMAT, StateView, known_format, table};
+use crate::{StateView, table};
 
 /// A command that changes the revocations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,42 +29,12 @@ pub enum RevocationCommand {
     Expire(TimeMs),
 }
 
-impl RevocationCommand {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        match self {
-            Self::Key {
-                spki_sha256,
-                after,
-                time,
-            } => drop(e.u8(1).fixed(spki_sha256).varint(*after).varint(time.0)),
-            Self::Tokens(subject, revoked) => revoked.encode_into(e.u8(2).fixed(subject)),
-            Self::Expire(time) => drop(e.u8(3).varint(time.0)),
-        }
+variants! {
+    RevocationCommand {
+        1 => Key { spki_sha256, after, time },
+        2 => Tokens(subject, revoked),
+        3 => Expire(time),
     }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(match d.u8()? {
-            1 => Self::Key {
-                spki_sha256: d.array()?,
-                after: d.varint()?,
-                time: TimeMs(d.varint()?),
-            },
-            2 => Self::Tokens(d.array()?, RevokedTokens::decode_from(d)?),
-            3 => Self::Expire(TimeMs(d.varint()?)),
-            unknown => return Err(DecodeError::UnknownTag(unknown)),
-        })
-    }
-}
-
-fn decode_row<T>(
-    bytes: &[u8],
-    fields: impl FnOnce(&mut Decoder<'_>) -> Result<T, DecodeError>,
-) -> Result<T, DecodeError> {
-    let mut d = Decoder::new(bytes);
-    known_format(&mut d)?;
-    let row = fields(&mut d)?;
-    d.finish()?;
-    Ok(row)
 }
 
 /// A revoked key.
@@ -73,20 +44,11 @@ pub struct RevokedKey {
     pub time: TimeMs,
 }
 
+row! { RevokedKey { time } }
+
 impl RevokedKey {
     pub(crate) fn key(spki_sha256: &[u8; 32]) -> Vec<u8> {
         table::key(table::REVOKED_KEY, &[spki_sha256])
-    }
-
-    pub(crate) fn encode(self) -> Vec<u8> {
-        let mut e = Encoder::new();
-        e.u8(FORMAT).varint(self.time.0);
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let time = TimeMs(decode_row(bytes, |d| d.varint())?);
-        Ok(Self { time })
     }
 }
 
@@ -101,6 +63,8 @@ pub struct RevokedTokens {
     pub time: TimeMs,
 }
 
+row! { RevokedTokens { issued_before, end, time } }
+
 impl RevokedTokens {
     /// Whether it applies to a token of its subject. A token without a time of issue may be of any age.
     pub fn covers(&self, issued: Option<TimeMs>) -> bool {
@@ -109,30 +73,6 @@ impl RevokedTokens {
 
     pub(crate) fn key(subject: &[u8; 32]) -> Vec<u8> {
         table::key(table::REVOKED_TOKENS, &[subject])
-    }
-
-    fn encode_into(&self, e: &mut Encoder) {
-        e.varint(self.issued_before.0)
-            .varint(self.end.0)
-            .varint(self.time.0);
-    }
-
-    fn decode_from(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            issued_before: TimeMs(d.varint()?),
-            end: TimeMs(d.varint()?),
-            time: TimeMs(d.varint()?),
-        })
-    }
-
-    pub(crate) fn encode(self) -> Vec<u8> {
-        let mut e = Encoder::new();
-        self.encode_into(e.u8(FORMAT));
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        decode_row(bytes, Self::decode_from)
     }
 }
 
@@ -149,27 +89,11 @@ pub struct RevocationCounts {
     pub epoch: u64,
 }
 
+row! { RevocationCounts { changes, keys, subjects, epoch } }
+
 impl RevocationCounts {
     pub(crate) fn key() -> Vec<u8> {
         table::key(table::REVOCATIONS, &[])
-    }
-
-    pub(crate) fn encode(self) -> Vec<u8> {
-        let mut e = Encoder::new();
-        e.u8(FORMAT).varint(self.changes).varint(self.keys);
-        e.varint(self.subjects).varint(self.epoch);
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        decode_row(bytes, |d| {
-            Ok(Self {
-                changes: d.varint()?,
-                keys: d.varint()?,
-                subjects: d.varint()?,
-                epoch: d.varint()?,
-            })
-        })
     }
 }
 

@@ -3,13 +3,14 @@
 //! A majority approves the new key, which is then pending: members accept it in addition to the current one.
 //! When the node reports that it uses the new key, the old one is retired permanently.
 
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs};
+use eunoe_types::{Fault, NodeId, TimeMs};
 
 use crate::control::membership::revocation::revoked_key;
 use crate::control::query::{node, nodes};
 use crate::control::scan::prefixed;
+use crate::encoding::{fields, row, variants};
 use crate::state_view::decoded;
-use crate::{Capability, FORMAT, StateView, known_format, table};
+use crate::{Capability, StateView, table};
 
 /// A step in the change of a member's key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,6 +23,8 @@ pub struct KeyChange {
     pub time: TimeMs,
 }
 
+fields! { KeyChange { node, spki_sha256, time } }
+
 /// A command that changes which keys a member may present.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyCommand {
@@ -29,6 +32,13 @@ pub enum KeyCommand {
     Announce(KeyChange),
     /// From the member: it uses the pending key.
     Adopt(KeyChange),
+}
+
+variants! {
+    KeyCommand {
+        1 => Announce(change),
+        2 => Adopt(change),
+    }
 }
 
 /// What a key is to a node.
@@ -48,50 +58,14 @@ pub enum TlsKeyStatus {
     Unsupported,
 }
 
-impl KeyCommand {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        let (tag, change) = match self {
-            Self::Announce(change) => (1, change),
-            Self::Adopt(change) => (2, change),
-        };
-        e.u8(tag).varint(change.node.0);
-        e.fixed(&change.spki_sha256).varint(change.time.0);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        let step = match d.u8()? {
-            1 => Self::Announce,
-            2 => Self::Adopt,
-            unknown => return Err(DecodeError::UnknownTag(unknown)),
-        };
-        Ok(step(KeyChange {
-            node: NodeId(d.varint()?),
-            spki_sha256: d.array()?,
-            time: TimeMs(d.varint()?),
-        }))
-    }
-}
-
 /// A node's pending key. The row outlives a removal, so that a node that has loaded the key learns of it.
 pub(crate) struct PendingKeyRow(pub(crate) [u8; 32]);
+
+row! { PendingKeyRow { 0 } }
 
 impl PendingKeyRow {
     pub(crate) fn key(node: NodeId) -> Vec<u8> {
         table::key(table::PENDING_TLS_KEY, &[&node.0.to_be_bytes()])
-    }
-
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::new();
-        e.u8(FORMAT).fixed(&self.0);
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self(d.array()?);
-        d.finish()?;
-        Ok(row)
     }
 }
 

@@ -1,6 +1,8 @@
 //! What the table records of a group's recovery.
 
-use eunoe_types::{DecodeError, Decoder, Encoder, NodeId};
+use eunoe_types::NodeId;
+
+use crate::encoding::{ZeroIsNone, fields};
 
 /// What a group is recovered from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -11,6 +13,8 @@ pub struct RecoverySource {
     pub backup: Option<[u8; 32]>,
 }
 
+fields! { RecoverySource { survivor: ZeroIsNone, backup } }
+
 /// The last recovery of a group, or of the group that it was split from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Recovery {
@@ -18,21 +22,4 @@ pub struct Recovery {
     pub number: u32,
     /// Its source.
     pub source: RecoverySource,
-}
-
-impl RecoverySource {
-    pub(super) fn encode(self, e: &mut Encoder) {
-        e.varint(self.survivor.map_or(0, |node| node.0));
-        e.u8(self.backup.is_some().into());
-        if let Some(manifest) = &self.backup {
-            e.fixed(manifest);
-        }
-    }
-
-    pub(super) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            survivor: Some(NodeId(d.varint()?)).filter(|node| node.0 > 0),
-            backup: d.flag()?.then(|| d.array()).transpose()?,
-        })
-    }
 }

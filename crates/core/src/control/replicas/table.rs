@@ -7,6 +7,7 @@ use eunoe_types::{DecodeError, Decoder, Encoder, Fault, GroupId, NodeId};
 
 use super::recovery::{Recovery, RecoverySource};
 use crate::control::row::NODES_MAX;
+use crate::encoding::{Field, Form, List, fields};
 use crate::state_view::decoded;
 use crate::{FORMAT, ShardMap, StateView, known_format, table};
 
@@ -26,6 +27,8 @@ pub struct ReplicaSettings {
     pub replace_after_s: u32,
 }
 
+fields! { ReplicaSettings { replicas, is_manual, spreads_over_places, replace_after_s } }
+
 /// Where a group should be.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaTarget {
@@ -34,6 +37,8 @@ pub struct ReplicaTarget {
     /// The one of them that should lead.
     pub leader: NodeId,
 }
+
+fields! { ReplicaTarget { leader, nodes } }
 
 /// What a group waits for, apart from a move.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -60,6 +65,8 @@ pub struct RestoreSource {
     pub is_started: bool,
 }
 
+fields! { RestoreSource { name, manifest, is_started } }
+
 /// The nodes of one data group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupReplicas {
@@ -81,6 +88,27 @@ pub struct GroupReplicas {
     pub phase: GroupPhase,
     /// Its last recovery.
     pub recovery: Recovery,
+}
+
+impl Field<'_> for GroupReplicas {
+    fn put(&self, e: &mut Encoder) {
+        e.varint(self.version).varint(self.leader.0);
+        for nodes in [&self.replicas, &self.joining, &self.leaving, &self.deleting] {
+            nodes.put(e);
+        }
+    }
+
+    fn take(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        Ok(Self {
+            version: d.varint()?,
+            leader: NodeId(d.varint()?),
+            replicas: Field::take(d)?,
+            joining: Field::take(d)?,
+            leaving: Field::take(d)?,
+            deleting: Field::take(d)?,
+            ..Self::default()
+        })
+    }
 }
 
 /// Where all data groups are. Without it, every node but the recovery holders stores every group.
@@ -169,52 +197,11 @@ impl GroupReplicas {
         self.joining.clear();
         self.deleting.append(&mut self.leaving);
     }
-
-    fn encode(&self, e: &mut Encoder) {
-        e.varint(self.version).varint(self.leader.0);
-        for nodes in [&self.replicas, &self.joining, &self.leaving, &self.deleting] {
-            encode_nodes(e, nodes);
-        }
-    }
-
-    fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            version: d.varint()?,
-            leader: NodeId(d.varint()?),
-            replicas: decode_nodes(d)?,
-            joining: decode_nodes(d)?,
-            leaving: decode_nodes(d)?,
-            deleting: decode_nodes(d)?,
-            ..Self::default()
-        })
-    }
 }
 
 impl GroupPhase {
     /// In the order of their stored tags.
     const ALL: [Self; 4] = [Self::Running, Self::Splitting, Self::Trimming, Self::Unloaded];
-}
-
-impl RestoreSource {
-    pub(super) fn encode(source: Option<&Self>, e: &mut Encoder) {
-        e.u8(source.is_some().into());
-        if let Some(source) = source {
-            e.text(&source.name)
-                .fixed(&source.manifest)
-                .u8(source.is_started.into());
-        }
-    }
-
-    pub(super) fn decode(d: &mut Decoder<'_>) -> Result<Option<Self>, DecodeError> {
-        if !d.flag()? {
-            return Ok(None);
-        }
-        Ok(Some(Self {
-            name: d.text()?.to_owned(),
-            manifest: d.array()?,
-            is_started: d.flag()?,
-        }))
-    }
 }
 
 impl ReplicaTable {
@@ -310,21 +297,21 @@ impl ReplicaTable {
 
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut e = Encoder::new();
-        self.settings.encode(e.u8(FORMAT).varint(self.version));
-        encode_nodes(&mut e, &self.drained);
-        encode_sets(&mut e, &self.sets);
+        self.settings.put(e.u8(FORMAT).varint(self.version));
+        self.drained.put(&mut e);
+        List(NODES_MAX).put_as(&self.sets, &mut e);
         e.varint(self.groups.len() as u64);
-        self.groups.iter().for_each(|group| group.encode(&mut e));
+        self.groups.iter().for_each(|group| group.put(&mut e));
         if self.has_phases() {
             for group in &self.groups {
                 e.varint(group.parent.map_or(0, |id| id.0.into()))
                     .u8(group.phase as u8);
             }
-            RestoreSource::encode(self.source.as_ref(), &mut e);
+            self.source.put(&mut e);
         }
         if self.last_recovery() > 0 {
             for Recovery { number, source } in self.groups.iter().map(|group| group.recovery) {
-                source.encode(e.varint(number.into()));
+                source.put(e.varint(number.into()));
             }
         }
         e.finish()
@@ -335,10 +322,10 @@ impl ReplicaTable {
         known_format(&mut d)?;
         let mut table = Self {
             version: d.varint()?,
-            settings: ReplicaSettings::decode(&mut d)?,
-            drained: decode_nodes(&mut d)?,
-            sets: decode_sets(&mut d)?,
-            groups: d.list(DATA_GROUPS_MAX as usize, GroupReplicas::decode)?,
+            settings: ReplicaSettings::take(&mut d)?,
+            drained: Field::take(&mut d)?,
+            sets: List(NODES_MAX).take_as(&mut d)?,
+            groups: d.list(DATA_GROUPS_MAX as usize, GroupReplicas::take)?,
             source: None,
         };
         if !d.is_empty() {
@@ -348,12 +335,12 @@ impl ReplicaTable {
                     .get(usize::from(d.u8()?))
                     .ok_or(DecodeError::Range)?;
             }
-            table.source = RestoreSource::decode(&mut d)?;
+            table.source = Field::take(&mut d)?;
             if !d.is_empty() {
                 for group in &mut table.groups {
                     group.recovery = Recovery {
                         number: d.varint_u32()?,
-                        source: RecoverySource::decode(&mut d)?,
+                        source: RecoverySource::take(&mut d)?,
                     };
                 }
                 (table.last_recovery() > 0)
@@ -370,22 +357,6 @@ impl ReplicaTable {
 impl ReplicaSettings {
     /// The permitted numbers of replicas.
     pub const REPLICAS: [u8; 2] = [3, 5];
-
-    pub(super) fn encode(self, e: &mut Encoder) {
-        e.u8(self.replicas)
-            .u8(self.is_manual.into())
-            .u8(self.spreads_over_places.into());
-        e.varint(self.replace_after_s.into());
-    }
-
-    pub(super) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            replicas: d.u8()?,
-            is_manual: d.flag()?,
-            spreads_over_places: d.flag()?,
-            replace_after_s: d.varint_u32()?,
-        })
-    }
 }
 
 impl Default for ReplicaSettings {
@@ -399,39 +370,20 @@ impl Default for ReplicaSettings {
     }
 }
 
-impl ReplicaTarget {
-    pub(super) fn encode(&self, e: &mut Encoder) {
-        encode_nodes(e.varint(self.leader.0), &self.nodes);
+/// The nodes are stored in ascending order, so that a set has one encoding.
+impl Field<'_> for NodeSet {
+    fn put(&self, e: &mut Encoder) {
+        e.varint(self.len() as u64);
+        for node in self {
+            node.put(e);
+        }
     }
 
-    pub(super) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            leader: NodeId(d.varint()?),
-            nodes: decode_nodes(d)?,
-        })
+    fn take(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        let nodes = d.list(NODES_MAX, NodeId::take)?;
+        match nodes.is_sorted_by(|one, next| one < next) {
+            true => Ok(nodes.into_iter().collect()),
+            false => Err(DecodeError::Range),
+        }
     }
-}
-
-fn encode_nodes(e: &mut Encoder, nodes: &NodeSet) {
-    e.varint(nodes.len() as u64);
-    for node in nodes {
-        e.varint(node.0);
-    }
-}
-
-fn decode_nodes(d: &mut Decoder<'_>) -> Result<NodeSet, DecodeError> {
-    let nodes = d.list(NODES_MAX, |d| d.varint().map(NodeId))?;
-    match nodes.is_sorted_by(|one, next| one < next) {
-        true => Ok(nodes.into_iter().collect()),
-        false => Err(DecodeError::Range),
-    }
-}
-
-pub(super) fn encode_sets(e: &mut Encoder, sets: &[NodeSet]) {
-    e.varint(sets.len() as u64);
-    sets.iter().for_each(|set| encode_nodes(e, set));
-}
-
-pub(super) fn decode_sets(d: &mut Decoder<'_>) -> Result<Vec<NodeSet>, DecodeError> {
-    d.list(NODES_MAX, decode_nodes)
 }

@@ -6,10 +6,11 @@
 //! If the whole network is slow, no node qualifies, so none is suspended.
 
 use eunoe_evidence::reach_km;
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault, TimeMs};
+use eunoe_types::{Fault, TimeMs};
 
 use super::latency::PeerLatency;
 use crate::control::query::index_of;
+use crate::encoding::fields;
 use crate::state_view::decoded;
 use crate::{StateView, table};
 
@@ -22,18 +23,7 @@ pub struct LimitDistance {
     pub time: TimeMs,
 }
 
-impl LimitDistance {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(self.km).varint(self.time.0);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            km: d.varint()?,
-            time: TimeMs(d.varint()?),
-        })
-    }
-}
+fields! { LimitDistance { km, time } }
 
 impl PeerLatency {
     /// Whether this shows that the peer's data is within `km` kilometres. A proof of its key alone is not

@@ -4,6 +4,8 @@
 
 use eunoe_types::{DecodeError, Decoder, Encoder, NodeId, TimeMs};
 
+use crate::encoding::{Field, fields};
+
 /// The source of a location document.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DocumentKind {
@@ -13,6 +15,18 @@ pub enum DocumentKind {
     Network,
     /// The machine: a TPM or confidential-computing quote, with its registration record.
     Hardware,
+}
+
+impl Field<'_> for DocumentKind {
+    fn put(&self, e: &mut Encoder) {
+        e.u8(self.tag_and_name().0);
+    }
+
+    fn take(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        let tag = d.u8()?;
+        let kind = Self::ALL.iter().find(|(known, _, _)| *known == tag);
+        Ok(kind.ok_or(DecodeError::UnknownTag(tag))?.2)
+    }
 }
 
 /// Records a document about a node's location.
@@ -28,6 +42,8 @@ pub struct RecordDocument {
     pub time: TimeMs,
 }
 
+fields! { RecordDocument { node, kind, evidence, time } }
+
 impl DocumentKind {
     const ALL: [(u8, &'static str, Self); 3] = [
         (1, "provider", Self::Provider),
@@ -38,24 +54,5 @@ impl DocumentKind {
     pub(crate) fn tag_and_name(self) -> (u8, &'static str) {
         let found = Self::ALL.iter().find(|(_, _, kind)| *kind == self);
         found.map_or((0, ""), |(tag, name, _)| (*tag, *name))
-    }
-}
-
-impl RecordDocument {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(self.node.0).u8(self.kind.tag_and_name().0);
-        e.fixed(&self.evidence).varint(self.time.0);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        let node = NodeId(d.varint()?);
-        let tag = d.u8()?;
-        let kind = DocumentKind::ALL.iter().find(|(known, _, _)| *known == tag);
-        Ok(Self {
-            node,
-            kind: kind.ok_or(DecodeError::UnknownTag(tag))?.2,
-            evidence: d.array()?,
-            time: TimeMs(d.varint()?),
-        })
     }
 }

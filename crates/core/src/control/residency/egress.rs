@@ -5,9 +5,10 @@
 
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs};
 
-use super::entries::{country, sink_key};
+use super::entries::sink_key;
 use crate::control::query::index_of;
 use crate::control::scan::prefixed;
+use crate::encoding::{AtMost, Field, fields, variants};
 use crate::placement::{Country, SITE_BYTES_MAX};
 use crate::{StateView, table};
 
@@ -30,6 +31,51 @@ pub enum EgressCommand {
     Reads(CountReads),
 }
 
+impl Field<'_> for EgressCommand {
+    fn put(&self, e: &mut Encoder) {
+        match self {
+            Self::Sink(new) => new.put(e.u8(1)),
+            Self::Transfer(new) => {
+                let instrument = match new.instrument {
+                    None => 0,
+                    Some(Instrument::Clauses) => 1,
+                    Some(Instrument::Rules) => 2,
+                };
+                e.u8(2).text(new.country.code()).u8(instrument);
+                e.fixed(&new.evidence).varint(new.time.0);
+            }
+            Self::Reads(report) => {
+                e.u8(3).varint(report.node.0).varint(report.reads.len() as u64);
+                for (country, count) in &report.reads {
+                    e.text(code(*country)).varint(*count);
+                }
+            }
+        }
+    }
+
+    fn take(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        Ok(match d.u8()? {
+            1 => Self::Sink(RecordSink::take(d)?),
+            2 => Self::Transfer(RecordTransfer {
+                country: Country::take(d)?,
+                instrument: match d.u8()? {
+                    0 => None,
+                    1 => Some(Instrument::Clauses),
+                    2 => Some(Instrument::Rules),
+                    unknown => return Err(DecodeError::UnknownTag(unknown)),
+                },
+                evidence: d.array()?,
+                time: TimeMs(d.varint()?),
+            }),
+            3 => Self::Reads(CountReads {
+                node: NodeId(d.varint()?),
+                reads: d.list(COUNTRIES_MAX, |d| Ok((parse_country(d.text()?)?, d.varint()?)))?,
+            }),
+            unknown => return Err(DecodeError::UnknownTag(unknown)),
+        })
+    }
+}
+
 /// The kind of an external sink. Backups are not included; each is recorded individually.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SinkKind {
@@ -37,6 +83,13 @@ pub enum SinkKind {
     Vault,
     /// The collector of a node's metrics and traces.
     Telemetry,
+}
+
+variants! {
+    SinkKind {
+        1 => Vault,
+        2 => Telemetry,
+    }
 }
 
 /// Records that a node sends data to an external sink.
@@ -49,6 +102,8 @@ pub struct RecordSink {
     /// Time on the node's clock.
     pub time: TimeMs,
 }
+
+fields! { RecordSink { kind, site: AtMost(SITE_BYTES_MAX), time } }
 
 /// The transfer instrument that binds a recipient in a country without an adequacy decision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,68 +158,6 @@ impl Instrument {
 
 pub(super) fn code(country: Option<Country>) -> &'static str {
     country.map_or("", Country::code)
-}
-
-impl EgressCommand {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        match self {
-            Self::Sink(new) => {
-                let kind = match new.kind {
-                    SinkKind::Vault => 1,
-                    SinkKind::Telemetry => 2,
-                };
-                e.u8(1).u8(kind).text(&new.site).varint(new.time.0);
-            }
-            Self::Transfer(new) => {
-                let instrument = match new.instrument {
-                    None => 0,
-                    Some(Instrument::Clauses) => 1,
-                    Some(Instrument::Rules) => 2,
-                };
-                e.u8(2).text(new.country.code()).u8(instrument);
-                e.fixed(&new.evidence).varint(new.time.0);
-            }
-            Self::Reads(report) => {
-                e.u8(3).varint(report.node.0).varint(report.reads.len() as u64);
-                for (country, count) in &report.reads {
-                    e.text(code(*country)).varint(*count);
-                }
-            }
-        }
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(match d.u8()? {
-            1 => Self::Sink(RecordSink {
-                kind: match d.u8()? {
-                    1 => SinkKind::Vault,
-                    2 => SinkKind::Telemetry,
-                    unknown => return Err(DecodeError::UnknownTag(unknown)),
-                },
-                site: match d.text()? {
-                    site if site.len() <= SITE_BYTES_MAX => site.to_owned(),
-                    _ => return Err(DecodeError::Range),
-                },
-                time: TimeMs(d.varint()?),
-            }),
-            2 => Self::Transfer(RecordTransfer {
-                country: country(d)?,
-                instrument: match d.u8()? {
-                    0 => None,
-                    1 => Some(Instrument::Clauses),
-                    2 => Some(Instrument::Rules),
-                    unknown => return Err(DecodeError::UnknownTag(unknown)),
-                },
-                evidence: d.array()?,
-                time: TimeMs(d.varint()?),
-            }),
-            3 => Self::Reads(CountReads {
-                node: NodeId(d.varint()?),
-                reads: d.list(COUNTRIES_MAX, |d| Ok((parse_country(d.text()?)?, d.varint()?)))?,
-            }),
-            unknown => return Err(DecodeError::UnknownTag(unknown)),
-        })
-    }
 }
 
 /// Parses a country code. The empty string is `None`.

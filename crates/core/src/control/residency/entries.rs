@@ -4,12 +4,13 @@
 
 use eunoe_evidence::RESIDENCY_ENTRIES_MAX;
 use eunoe_merkle::Frontier;
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs, limits};
+use eunoe_types::{DecodeError, Fault, NodeId, TimeMs, limits};
 
 use crate::control::query::index_of;
+use crate::encoding::{List, fields, row, value};
 use crate::placement::Country;
 use crate::state_view::decoded;
-use crate::{FORMAT, StateView, known_format, table};
+use crate::{StateView, table};
 
 /// Maximum number of residency entries in a report, which must contain all of them. Nothing stops the
 /// transparency log from exceeding this, so operators are warned in advance.
@@ -30,6 +31,10 @@ pub struct Declare {
     pub time: TimeMs,
 }
 
+value! { Country: |it, e| e.text(it.code()), |d| Self::from_code(d.text()?).ok_or(DecodeError::Range) }
+
+fields! { Declare { node, operator, provider, evidence, time } }
+
 impl Declare {
     pub(crate) fn claims(&self) -> [&[u8]; 3] {
         [
@@ -38,26 +43,6 @@ impl Declare {
             &self.evidence,
         ]
     }
-
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(self.node.0);
-        e.text(self.operator.code()).text(self.provider.code());
-        e.fixed(&self.evidence).varint(self.time.0);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            node: NodeId(d.varint()?),
-            operator: country(d)?,
-            provider: country(d)?,
-            evidence: d.array()?,
-            time: TimeMs(d.varint()?),
-        })
-    }
-}
-
-pub(super) fn country(d: &mut Decoder<'_>) -> Result<Country, DecodeError> {
-    Country::from_code(d.text()?).ok_or(DecodeError::Range)
 }
 
 /// The Merkle tree of residency entries, and its latest summary.
@@ -66,6 +51,13 @@ pub(crate) struct ResidencyRow {
     pub(crate) tree: Frontier,
     pub(crate) summary: Option<Summary>,
 }
+
+value! {
+    Frontier: |it, e| e.bytes(&it.encode()),
+    |d| Self::decode(d.bytes()?).map_err(|_| DecodeError::Range),
+}
+
+row! { ResidencyRow { tree, summary } }
 
 /// A residency summary.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,42 +71,11 @@ pub(crate) struct Summary {
     pub(crate) measured: Vec<u64>,
 }
 
+fields! { Summary { leaf, size, time, measured: List(limits::HOLDERS_MAX) } }
+
 impl ResidencyRow {
     pub(crate) fn key() -> Vec<u8> {
         table::key(table::RESIDENCY, &[])
-    }
-
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(128);
-        e.u8(FORMAT).bytes(&self.tree.encode());
-        match &self.summary {
-            None => drop(e.u8(0)),
-            Some(summary) => {
-                e.u8(1).varint(summary.leaf).varint(summary.size);
-                e.varint(summary.time.0).varint(summary.measured.len() as u64);
-                for index in &summary.measured {
-                    e.varint(*index);
-                }
-            }
-        }
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let tree = Frontier::decode(d.bytes()?).map_err(|_| DecodeError::Range)?;
-        let summary = match d.flag()? {
-            false => None,
-            true => Some(Summary {
-                leaf: d.varint()?,
-                size: d.varint()?,
-                time: TimeMs(d.varint()?),
-                measured: d.list(limits::HOLDERS_MAX, Decoder::varint)?,
-            }),
-        };
-        d.finish()?;
-        Ok(Self { tree, summary })
     }
 }
 

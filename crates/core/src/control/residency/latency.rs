@@ -13,6 +13,7 @@ use crate::control::custody::attestation::{NodeAttestation, signature};
 use crate::control::query::index_of;
 use crate::control::transparency::event::Event;
 use crate::control::transparency::query::event;
+use crate::encoding::{AtMost, Form, List, fields, value};
 use crate::placement::SITE_BYTES_MAX;
 use crate::state_view::decoded;
 use crate::{StateView, table};
@@ -33,6 +34,13 @@ pub struct RecordSite {
     pub time: TimeMs,
 }
 
+value! {
+    Coordinates: |it, e| e.text(&it.to_string()),
+    |d| Self::parse(d.text()?).map_err(|_| DecodeError::Range),
+}
+
+fields! { RecordSite { site: AtMost(SITE_BYTES_MAX), coordinates, evidence, time } }
+
 /// Round-trip times to one peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerLatency {
@@ -43,6 +51,21 @@ pub struct PeerLatency {
     /// Microseconds until the peer proved possession of its data, or `None` if it did not.
     pub data_micros: Option<NonZeroU64>,
 }
+
+/// The form of a duration that may be missing.
+struct ZeroIsNotMeasured;
+
+impl Form<'_, Option<NonZeroU64>> for ZeroIsNotMeasured {
+    fn put_as(&self, micros: &Option<NonZeroU64>, e: &mut Encoder) {
+        e.varint(micros.map_or(0, NonZeroU64::get));
+    }
+
+    fn take_as(&self, d: &mut Decoder<'_>) -> Result<Option<NonZeroU64>, DecodeError> {
+        d.varint().map(NonZeroU64::new)
+    }
+}
+
+fields! { PeerLatency { peer, micros, data_micros: ZeroIsNotMeasured } }
 
 /// A node's attestation of its round-trip times to other nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,60 +80,17 @@ pub struct RoundTrips {
     pub signature: [u8; 64],
 }
 
+fields! { RoundTrips { node, answers: List(limits::HOLDERS_MAX), time, signature } }
+
 impl RecordSite {
     pub(crate) fn claims(&self) -> Vec<u8> {
         [&self.evidence[..], self.coordinates.to_string().as_bytes()].concat()
-    }
-
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.text(&self.site).text(&self.coordinates.to_string());
-        e.fixed(&self.evidence).varint(self.time.0);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            site: match d.text()? {
-                site if site.len() <= SITE_BYTES_MAX => site.to_owned(),
-                _ => return Err(DecodeError::Range),
-            },
-            coordinates: Coordinates::parse(d.text()?).map_err(|_| DecodeError::Range)?,
-            evidence: d.array()?,
-            time: TimeMs(d.varint()?),
-        })
     }
 }
 
 impl PeerLatency {
     fn data_us(&self) -> u64 {
         self.data_micros.map_or(0, NonZeroU64::get)
-    }
-
-    fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            peer: NodeId(d.varint()?),
-            micros: d.varint()?,
-            data_micros: NonZeroU64::new(d.varint()?),
-        })
-    }
-}
-
-impl RoundTrips {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(self.node.0).varint(self.answers.len() as u64);
-        for answer in &self.answers {
-            e.varint(answer.peer.0).varint(answer.micros);
-            e.varint(answer.data_us());
-        }
-        e.varint(self.time.0).fixed(&self.signature);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            node: NodeId(d.varint()?),
-            answers: d.list(limits::HOLDERS_MAX, PeerLatency::decode)?,
-            time: TimeMs(d.varint()?),
-            signature: d.array()?,
-        })
     }
 }
 

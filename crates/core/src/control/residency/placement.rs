@@ -1,29 +1,24 @@
 //! The placement policy: fixed at genesis and checked for every node before admission.
 
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault, TimeMs};
+use eunoe_types::{DecodeError, Fault, TimeMs};
 
 use crate::control::query::genesis;
 use crate::control::reply::Rejection;
+use crate::encoding::{decode_whole, encode_whole};
 use crate::placement::{Policy, Site, allows_in_apply};
 use crate::state_view::decoded;
-use crate::{FORMAT, StateView, Txn, known_format, table};
+use crate::{StateView, Txn, table};
 
 pub(crate) fn policy_key() -> Vec<u8> {
     table::key(table::PLACEMENT, &[])
 }
 
 pub(crate) fn encode(policy: Policy) -> Vec<u8> {
-    let mut e = Encoder::with_capacity(2);
-    policy.encode(e.u8(FORMAT));
-    e.finish()
+    encode_whole(&policy)
 }
 
 pub(crate) fn decode(bytes: &[u8]) -> Result<Policy, DecodeError> {
-    let mut d = Decoder::new(bytes);
-    known_format(&mut d)?;
-    let policy = Policy::decode(&mut d)?;
-    d.finish()?;
-    Ok(policy)
+    decode_whole(bytes)
 }
 
 /// Returns the placement policy, or `None` before genesis.

@@ -5,11 +5,12 @@
 //! receives the control log, which contains no messages. Otherwise a cluster with a suspended majority could
 //! never readmit a node (ADR 0014).
 
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs};
+use eunoe_types::{DecodeError, Decoder, Fault, NodeId, TimeMs};
 
 use crate::control::row::NODES_MAX;
+use crate::encoding::{fields, row, value};
 use crate::state_view::decoded;
-use crate::{FORMAT, StateView, Txn, known_format, table};
+use crate::{StateView, Txn, table};
 
 /// Why a node is suspended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +28,8 @@ pub enum SuspensionReason {
     Far,
 }
 
+value! { SuspensionReason: |it, e| e.u8(it.tag()), |d| Self::from_tag(d.u8()?) }
+
 /// Suspends a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Suspend {
@@ -40,6 +43,8 @@ pub struct Suspend {
     pub time: TimeMs,
 }
 
+fields! { Suspend { node, reason, evidence, time } }
+
 /// Ends a node's suspension.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Readmit {
@@ -51,6 +56,8 @@ pub struct Readmit {
     pub time: TimeMs,
 }
 
+fields! { Readmit { node, evidence, time } }
+
 /// An active suspension.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SuspensionRow {
@@ -61,6 +68,8 @@ pub struct SuspensionRow {
     /// When the suspension started.
     pub since: TimeMs,
 }
+
+row! { SuspensionRow { reason, evidence, since } }
 
 impl SuspensionReason {
     const ALL: [(u8, &'static str, Self); 5] = [
@@ -90,36 +99,6 @@ impl SuspensionReason {
     }
 }
 
-impl Suspend {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(self.node.0).u8(self.reason.tag());
-        e.fixed(&self.evidence).varint(self.time.0);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            node: NodeId(d.varint()?),
-            reason: SuspensionReason::from_tag(d.u8()?)?,
-            evidence: d.array()?,
-            time: TimeMs(d.varint()?),
-        })
-    }
-}
-
-impl Readmit {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.varint(self.node.0).fixed(&self.evidence).varint(self.time.0);
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            node: NodeId(d.varint()?),
-            evidence: d.array()?,
-            time: TimeMs(d.varint()?),
-        })
-    }
-}
-
 impl SuspensionRow {
     pub(crate) fn key(node: NodeId) -> Vec<u8> {
         table::key(table::SUSPENSION, &[&node.0.to_be_bytes()])
@@ -131,25 +110,6 @@ impl SuspensionRow {
         let node = NodeId(u64::from_be_bytes(d.array()?));
         d.finish()?;
         Ok(node)
-    }
-
-    pub(crate) fn encode(self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(40);
-        e.u8(FORMAT).u8(self.reason.tag());
-        e.fixed(&self.evidence).varint(self.since.0);
-        e.finish()
-    }
-
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            reason: SuspensionReason::from_tag(d.u8()?)?,
-            evidence: d.array()?,
-            since: TimeMs(d.varint()?),
-        };
-        d.finish()?;
-        Ok(row)
     }
 }
 

@@ -1,9 +1,9 @@
 //! Confirmations of the time: the only way in which the stored time goes back.
 
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs};
+use eunoe_types::{Fault, NodeId, TimeMs, limits};
 
-use super::command::{decode_clocks, encode_clocks};
 use crate::control::query::index_of;
+use crate::encoding::{List, fields};
 use crate::state_view::decoded;
 use crate::{StateView, table};
 
@@ -17,18 +17,7 @@ pub struct ConfirmTime {
     pub clocks: Vec<(NodeId, TimeMs)>,
 }
 
-impl ConfirmTime {
-    pub(in super::super) fn encode(&self, e: &mut Encoder) {
-        encode_clocks(&self.clocks, e.varint(self.after));
-    }
-
-    pub(in super::super) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            after: d.varint()?,
-            clocks: decode_clocks(d)?,
-        })
-    }
-}
+fields! { ConfirmTime { after, clocks: List(limits::HOLDERS_MAX) } }
 
 /// Returns how many times the time has been confirmed.
 pub fn time_confirmations(view: &dyn StateView) -> Result<u64, Fault> {

@@ -1,10 +1,9 @@
 //! Retention rows: tenants' rules and existing buckets.
 
-use eunoe_types::{
-    Bucket, DecodeError, Decoder, Encoder, Fault, Kid, RetentionClass, RetentionPeriods, TimeMs, limits,
-};
+use eunoe_types::{Bucket, DecodeError, Fault, Kid, RetentionClass, RetentionPeriods, TimeMs, limits};
 
-use crate::{Capability, FORMAT, StateView, known_format, table};
+use crate::encoding::{Checked, row};
+use crate::{Capability, StateView, table};
 
 /// The name of the class for conversations that specify none.
 pub const DEFAULT_CLASS: &str = "default";
@@ -23,6 +22,16 @@ pub struct RetentionRow {
     pub time: TimeMs,
     /// Index of the transparency log leaf that records it.
     pub leaf: u64,
+}
+
+row! {
+    RetentionRow {
+        name: Checked(|name: &String| is_class_name(name)),
+        periods,
+        former,
+        time,
+        leaf,
+    }
 }
 
 impl RetentionRow {
@@ -73,37 +82,6 @@ impl RetentionRow {
         let version = key.last_chunk::<4>().ok_or(DecodeError::Truncated)?;
         Ok(u32::from_be_bytes(*version))
     }
-
-    pub(in super::super) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(48);
-        e.u8(FORMAT).text(&self.name);
-        self.periods.encode(&mut e);
-        self.former.encode(&mut e);
-        e.varint(self.time.0).varint(self.leaf);
-        e.finish()
-    }
-
-    pub(in super::super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            name: class_name(&mut d)?.to_owned(),
-            periods: RetentionPeriods::decode(&mut d)?,
-            former: RetentionPeriods::decode(&mut d)?,
-            time: TimeMs(d.varint()?),
-            leaf: d.varint()?,
-        };
-        d.finish()?;
-        Ok(row)
-    }
-}
-
-/// Decodes a class name, for commands and rows.
-pub(crate) fn class_name<'a>(d: &mut Decoder<'a>) -> Result<&'a str, DecodeError> {
-    match d.text()? {
-        name if (1..=limits::RETENTION_CLASS_BYTES_MAX).contains(&name.len()) => Ok(name),
-        _ => Err(DecodeError::Range),
-    }
 }
 
 /// Row key of a bucket, ordered by tenant, class and day. If a day's key was erased, the day may have a
@@ -125,4 +103,8 @@ pub(crate) fn passed_key() -> Vec<u8> {
 pub(crate) fn passed_of(value: &[u8]) -> Result<TimeMs, DecodeError> {
     let time = value.try_into().map_err(|_| DecodeError::Truncated)?;
     Ok(TimeMs(u64::from_be_bytes(time)))
+}
+
+pub(super) fn is_class_name(name: &str) -> bool {
+    (1..=limits::RETENTION_CLASS_BYTES_MAX).contains(&name.len())
 }

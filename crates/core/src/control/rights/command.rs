@@ -3,7 +3,8 @@
 use eunoe_types::{DecodeError, Decoder, Encoder, HoldId, Kid, TimeMs, limits};
 
 use super::hold::HoldRow;
-use crate::record::RecordWrite;
+use crate::encoding::{Field, Form};
+use crate::record::{RecordWrite, Writes};
 
 /// A command that concerns one tenant's records or legal holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,6 +15,71 @@ pub struct RightsCommand {
     pub time: TimeMs,
     /// What to do.
     pub action: RightsAction,
+}
+
+impl Field<'_> for RightsCommand {
+    fn put(&self, e: &mut Encoder) {
+        e.fixed(self.tenant.as_bytes()).varint(self.time.0);
+        match &self.action {
+            RightsAction::Write(batch) => {
+                let tag = if batch.logged.is_empty() { 1 } else { 6 };
+                Writes::OF_CONTROL_GROUP.put_as(&batch.writes, e.u8(tag).u8(u8::from(batch.is_binding)));
+                e.varint(batch.adoptions.len() as u64);
+                for (adopter, dependent) in &batch.adoptions {
+                    e.fixed(adopter.as_bytes()).fixed(dependent.as_bytes());
+                }
+                if !batch.logged.is_empty() {
+                    e.varint(batch.logged.len() as u64)
+                        .fixed(batch.logged.as_flattened());
+                }
+            }
+            RightsAction::PlaceHold { id, hold, writes } => {
+                hold.put(e.u8(2).fixed(id.as_bytes()));
+                Writes::OF_CONTROL_GROUP.put_as(writes, e);
+            }
+            RightsAction::Pin { id, are_people, keys } => {
+                e.u8(3).fixed(id.as_bytes()).u8(u8::from(*are_people));
+                e.varint(keys.len() as u64);
+                for kid in keys {
+                    e.fixed(kid.as_bytes());
+                }
+            }
+            RightsAction::ReleaseHold(id) => drop(e.u8(4).fixed(id.as_bytes())),
+            RightsAction::ConfirmRestore => drop(e.u8(5)),
+        }
+    }
+
+    fn take(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        let tenant = Kid(d.array()?);
+        let time = TimeMs(d.varint()?);
+        let action = match d.u8()? {
+            tag @ (1 | 6) => RightsAction::Write(WriteRecords {
+                is_binding: d.flag()?,
+                writes: Writes::OF_CONTROL_GROUP.take_as(d)?,
+                adoptions: d.list(limits::PIN_KEYS_MAX, |d| Ok((Kid(d.array()?), Kid(d.array()?))))?,
+                logged: match tag {
+                    1 => Vec::new(),
+                    _ => Some(d.list(limits::RECORD_WRITES_MAX, Decoder::array)?)
+                        .filter(|digests| !digests.is_empty())
+                        .ok_or(DecodeError::Range)?,
+                },
+            }),
+            2 => RightsAction::PlaceHold {
+                id: HoldId(d.array()?),
+                hold: HoldRow::take(d)?,
+                writes: Writes::OF_CONTROL_GROUP.take_as(d)?,
+            },
+            3 => RightsAction::Pin {
+                id: HoldId(d.array()?),
+                are_people: d.flag()?,
+                keys: d.list(limits::PIN_KEYS_MAX, |d| Ok(Kid(d.array()?)))?,
+            },
+            4 => RightsAction::ReleaseHold(HoldId(d.array()?)),
+            5 => RightsAction::ConfirmRestore,
+            unknown => return Err(DecodeError::UnknownTag(unknown)),
+        };
+        Ok(Self { tenant, time, action })
+    }
 }
 
 /// The action of a [`RightsCommand`].
@@ -56,69 +122,4 @@ pub struct WriteRecords {
     pub is_binding: bool,
     /// Salted digests of statements, to which the transparency log commits.
     pub logged: Vec<[u8; 32]>,
-}
-
-impl RightsCommand {
-    pub(crate) fn encode(&self, e: &mut Encoder) {
-        e.fixed(self.tenant.as_bytes()).varint(self.time.0);
-        match &self.action {
-            RightsAction::Write(batch) => {
-                let tag = if batch.logged.is_empty() { 1 } else { 6 };
-                RecordWrite::encode_all(&batch.writes, e.u8(tag).u8(u8::from(batch.is_binding)));
-                e.varint(batch.adoptions.len() as u64);
-                for (adopter, dependent) in &batch.adoptions {
-                    e.fixed(adopter.as_bytes()).fixed(dependent.as_bytes());
-                }
-                if !batch.logged.is_empty() {
-                    e.varint(batch.logged.len() as u64)
-                        .fixed(batch.logged.as_flattened());
-                }
-            }
-            RightsAction::PlaceHold { id, hold, writes } => {
-                hold.encode_into(e.u8(2).fixed(id.as_bytes()));
-                RecordWrite::encode_all(writes, e);
-            }
-            RightsAction::Pin { id, are_people, keys } => {
-                e.u8(3).fixed(id.as_bytes()).u8(u8::from(*are_people));
-                e.varint(keys.len() as u64);
-                for kid in keys {
-                    e.fixed(kid.as_bytes());
-                }
-            }
-            RightsAction::ReleaseHold(id) => drop(e.u8(4).fixed(id.as_bytes())),
-            RightsAction::ConfirmRestore => drop(e.u8(5)),
-        }
-    }
-
-    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        let tenant = Kid(d.array()?);
-        let time = TimeMs(d.varint()?);
-        let action = match d.u8()? {
-            tag @ (1 | 6) => RightsAction::Write(WriteRecords {
-                is_binding: d.flag()?,
-                writes: RecordWrite::decode_all(d, true)?,
-                adoptions: d.list(limits::PIN_KEYS_MAX, |d| Ok((Kid(d.array()?), Kid(d.array()?))))?,
-                logged: match tag {
-                    1 => Vec::new(),
-                    _ => Some(d.list(limits::RECORD_WRITES_MAX, Decoder::array)?)
-                        .filter(|digests| !digests.is_empty())
-                        .ok_or(DecodeError::Range)?,
-                },
-            }),
-            2 => RightsAction::PlaceHold {
-                id: HoldId(d.array()?),
-                hold: HoldRow::decode_from(d)?,
-                writes: RecordWrite::decode_all(d, true)?,
-            },
-            3 => RightsAction::Pin {
-                id: HoldId(d.array()?),
-                are_people: d.flag()?,
-                keys: d.list(limits::PIN_KEYS_MAX, |d| Ok(Kid(d.array()?)))?,
-            },
-            4 => RightsAction::ReleaseHold(HoldId(d.array()?)),
-            5 => RightsAction::ConfirmRestore,
-            unknown => return Err(DecodeError::UnknownTag(unknown)),
-        };
-        Ok(Self { tenant, time, action })
-    }
 }

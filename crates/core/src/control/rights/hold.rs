@@ -1,11 +1,12 @@
 //! Legal holds and the keys that they pin. No erasure fences a pinned key.
 
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault, HoldId, Kid, TimeMs, limits};
+use eunoe_types::{Fault, HoldId, Kid, TimeMs, limits};
 
 use crate::control::scan::prefixed;
+use crate::encoding::row;
 use crate::invariant::checks::part;
 use crate::state_view::decoded;
-use crate::{FORMAT, Row, StateView, Txn, known_format, table};
+use crate::{Row, StateView, Txn, table};
 
 /// The value of the pin of a held person's key.
 pub(in crate::control) const PERSON: &[u8] = &[1];
@@ -27,42 +28,14 @@ pub struct HoldRow {
     pub is_released: bool,
 }
 
+row! { HoldRow { target, ground, review, placed, is_released } }
+
 /// A hold with its tenant's key and its id.
 pub type ListedHold = (Kid, HoldId, HoldRow);
 
 impl HoldRow {
     pub(in crate::control) fn key(tenant: &Kid, id: &HoldId) -> Vec<u8> {
         table::key(table::HOLD, &[tenant.as_bytes(), id.as_bytes()])
-    }
-
-    pub(super) fn encode_into(&self, e: &mut Encoder) {
-        e.fixed(self.target.as_bytes()).u8(self.ground);
-        e.varint(self.review.0).varint(self.placed.0);
-        e.u8(u8::from(self.is_released));
-    }
-
-    pub(super) fn decode_from(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            target: Kid(d.array()?),
-            ground: d.u8()?,
-            review: TimeMs(d.varint()?),
-            placed: TimeMs(d.varint()?),
-            is_released: d.flag()?,
-        })
-    }
-
-    pub(super) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(40);
-        self.encode_into(e.u8(FORMAT));
-        e.finish()
-    }
-
-    pub(in crate::control) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self::decode_from(&mut d)?;
-        d.finish()?;
-        Ok(row)
     }
 }
 

@@ -1,12 +1,13 @@
 //! What the control group knows in plaintext about a tenant that has policies, decisions or legal holds.
 
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault, Incarnation, Kid, TimeMs};
+use eunoe_types::{Fault, Incarnation, Kid, TimeMs};
 
 use crate::control::backup::sets::last_export;
 use crate::control::query::{epoch, genesis, index_of};
 use crate::control::scan::prefixed;
+use crate::encoding::row;
 use crate::state_view::decoded;
-use crate::{FORMAT, StateView, known_format, table};
+use crate::{StateView, table};
 
 /// Maximum tenants that one query counts.
 const TENANTS_MAX: usize = 100_000;
@@ -22,28 +23,11 @@ pub struct RightsRow {
     pub releases: u64,
 }
 
+row! { RightsRow { confirmed, last_change, releases } }
+
 impl RightsRow {
     pub(in crate::control) fn key(tenant: &Kid) -> Vec<u8> {
         table::key(table::RIGHTS, &[tenant.as_bytes()])
-    }
-
-    pub(super) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(24);
-        e.u8(FORMAT).varint(u64::from(self.confirmed.0));
-        e.varint(self.last_change.0).varint(self.releases);
-        e.finish()
-    }
-
-    pub(in crate::control) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            confirmed: Incarnation(d.varint_u32()?),
-            last_change: TimeMs(d.varint()?),
-            releases: d.varint()?,
-        };
-        d.finish()?;
-        Ok(row)
     }
 }
 

@@ -1,9 +1,10 @@
 //! The operations of a desk.
 
-use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Kid, TimeMs};
+use eunoe_types::{Kid, TimeMs};
 
 use crate::data::command::NewParticipant;
-use crate::record::RecordWrite;
+use crate::encoding::{OneOf, variants};
+use crate::record::{RecordWrite, Writes};
 
 /// A change to a conversation other than to its messages.
 #[derive(Clone, Debug, PartialEq)]
@@ -30,53 +31,14 @@ pub enum DeskAction<'a> {
     AtVersion(u64, Box<DeskAction<'a>>),
 }
 
-impl<'a> DeskAction<'a> {
-    pub(in crate::data) fn encode(&self, conversation: &ConversationId, e: &mut Encoder) {
-        self.encode_action(e.fixed(conversation.as_bytes()));
-    }
-
-    fn encode_action(&self, e: &mut Encoder) {
-        match self {
-            Self::AtVersion(version, action) => action.encode_action(e.u8(6).varint(*version)),
-            Self::Reopen(closed) => drop(e.u8(1).varint(closed.0)),
-            Self::Add(person) => person.encode(e.u8(2)),
-            Self::Remove(kid) => drop(e.u8(3).fixed(kid.as_bytes())),
-            Self::Assign {
-                agent,
-                remove_previous,
-            } => {
-                e.u8(4)
-                    .u8(u8::from(*remove_previous))
-                    .u8(u8::from(agent.is_some()));
-                agent.iter().for_each(|agent| agent.encode(e));
-            }
-            Self::Write(writes) => RecordWrite::encode_all(writes, e.u8(5)),
-            Self::Rename(sealed) => drop(e.u8(7).bytes(sealed)),
-        }
-    }
-
-    pub(in crate::data) fn decode(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
-        match d.u8()? {
-            6 => Ok(Self::AtVersion(
-                d.varint()?,
-                Box::new(Self::decode_plain(d.u8()?, d)?),
-            )),
-            tag => Self::decode_plain(tag, d),
-        }
-    }
-
-    fn decode_plain(tag: u8, d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
-        Ok(match tag {
-            1 => Self::Reopen(TimeMs(d.varint()?)),
-            2 => Self::Add(NewParticipant::decode(d)?),
-            3 => Self::Remove(Kid(d.array()?)),
-            4 => Self::Assign {
-                remove_previous: d.flag()?,
-                agent: d.flag()?.then(|| NewParticipant::decode(d)).transpose()?,
-            },
-            5 => Self::Write(RecordWrite::decode_all(d, false)?),
-            7 => Self::Rename(d.bytes()?),
-            unknown => return Err(DecodeError::UnknownTag(unknown)),
-        })
+variants! {
+    DeskAction<'a> {
+        1 => Reopen(closed),
+        2 => Add(person),
+        3 => Remove(kid),
+        4 => Assign { remove_previous, agent },
+        5 => Write(writes: Writes::OF_DATA_GROUP),
+        6 => AtVersion(version, action: OneOf(&[1, 2, 3, 4, 5, 7])),
+        7 => Rename(sealed),
     }
 }

@@ -1,8 +1,9 @@
 //! The rows of the activity index.
 
-use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Kid, TimeMs, limits};
+use eunoe_types::{ConversationId, Kid, TimeMs, limits};
 
-use crate::{FORMAT, known_format, table};
+use crate::encoding::{List, Trailing, row};
+use crate::table;
 
 /// The progress of a group's index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -15,29 +16,10 @@ pub struct IndexRow {
     pub(super) after: Option<ConversationId>,
 }
 
+row! { IndexRow { changes, is_complete, after: Trailing } }
+
 impl IndexRow {
     pub(super) const KEY: [u8; 1] = [table::INDEX];
-
-    pub(super) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(32);
-        e.u8(FORMAT).varint(self.changes).u8(u8::from(self.is_complete));
-        e.fixed(self.after.as_ref().map_or(&[], |id| id.as_bytes()));
-        e.finish()
-    }
-
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            changes: d.varint()?,
-            is_complete: d.flag()?,
-            after: (!d.is_empty())
-                .then(|| d.array().map(ConversationId))
-                .transpose()?,
-        };
-        d.finish()?;
-        Ok(row)
-    }
 }
 
 /// Where the index lists a conversation.
@@ -54,6 +36,17 @@ pub(super) struct Listing {
     pub(super) change: u64,
 }
 
+row! {
+    Listing {
+        tenant,
+        participants,
+        created,
+        time,
+        change,
+        agents: List(limits::PARTICIPANTS_MAX),
+    }
+}
+
 impl Listing {
     pub(super) fn key(id: &ConversationId) -> Vec<u8> {
         table::key(table::LISTING, &[id.as_bytes()])
@@ -63,34 +56,6 @@ impl Listing {
     pub(super) fn activity_keys(&self, id: &ConversationId) -> impl Iterator<Item = Vec<u8>> {
         let owners = [&self.tenant].into_iter().chain(&self.agents);
         owners.map(move |owner| activity_key(owner, self.time, id))
-    }
-
-    pub(super) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(48 + 16 * self.agents.len());
-        e.u8(FORMAT)
-            .fixed(self.tenant.as_bytes())
-            .varint(u64::from(self.participants));
-        e.varint(self.created.0).varint(self.time.0).varint(self.change);
-        e.varint(self.agents.len() as u64);
-        for kid in &self.agents {
-            e.fixed(kid.as_bytes());
-        }
-        e.finish()
-    }
-
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            tenant: Kid(d.array()?),
-            participants: d.varint_u32()?,
-            created: TimeMs(d.varint()?),
-            time: TimeMs(d.varint()?),
-            change: d.varint()?,
-            agents: d.list(limits::PARTICIPANTS_MAX, |d| d.array().map(Kid))?,
-        };
-        d.finish()?;
-        Ok(row)
     }
 }
 

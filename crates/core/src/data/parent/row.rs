@@ -1,7 +1,8 @@
 //! The link from a message to its parent, and the index in the other direction. Neither is encrypted.
 
-use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, MessageId, Seq};
+use eunoe_types::{ConversationId, DecodeError, Decoder, MessageId, Seq};
 
+use crate::encoding::{fields, value};
 use crate::table;
 
 /// What a message is to its parent.
@@ -13,6 +14,8 @@ pub enum ChildKind {
     /// State on the parent, such as a reaction.
     Annotation = 2,
 }
+
+value! { ChildKind: |it, e| e.u8(*it as u8), |d| Self::from_tag(d.u8()?) }
 
 impl ChildKind {
     fn from_tag(tag: u8) -> Result<Self, DecodeError> {
@@ -33,21 +36,12 @@ pub struct Parent {
     pub kind: ChildKind,
 }
 
+fields! { Parent { kind, id } }
+
 impl Parent {
     /// Whether a message with this parent is an annotation.
     pub fn is_annotated(parent: Option<Self>) -> bool {
         parent.is_some_and(|it| it.kind == ChildKind::Annotation)
-    }
-
-    pub(in crate::data) fn encode(self, e: &mut Encoder) {
-        e.u8(self.kind as u8).fixed(self.id.as_bytes());
-    }
-
-    pub(in crate::data) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            kind: ChildKind::from_tag(d.u8()?)?,
-            id: MessageId(d.array()?),
-        })
     }
 }
 

@@ -6,6 +6,7 @@ use super::Query;
 use crate::StateView;
 use crate::data::query;
 use crate::data::row::{ConversationRow, HeadRow, KeySetRow, ParticipantKind, ParticipantRow};
+use crate::encoding::fields;
 
 /// The key sets that [`KeysAfter`] reads at most.
 const KEY_SETS_MAX: u32 = 1_024;
@@ -105,6 +106,8 @@ pub struct KeyCounts {
     /// The number of key sets.
     pub key_sets: u32,
 }
+
+fields! { KeyCounts { participants, key_sets } }
 
 /// A part of the keys of a conversation.
 #[derive(Debug, Default, PartialEq, Eq)]

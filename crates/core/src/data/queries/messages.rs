@@ -8,6 +8,7 @@ use crate::StateView;
 use crate::data::query;
 use crate::data::revision_state::EditRow;
 use crate::data::row::ConversationState;
+use crate::encoding::variants;
 
 /// How a caller identifies a message.
 #[derive(Clone, Copy, Debug)]
@@ -16,6 +17,13 @@ pub enum MessageRef {
     Id(MessageId),
     /// By its sequence number.
     Seq(Seq),
+}
+
+variants! {
+    MessageRef {
+        0 => Id(id),
+        1 => Seq(seq),
+    }
 }
 
 /// Asks for one message. The page is empty if the reader sees no such message.
@@ -73,6 +81,14 @@ pub enum Start {
     Seq(Seq),
     /// At the first message at or after this time, or at the last one at or before it when reading backward.
     Time(TimeMs),
+}
+
+variants! {
+    Start {
+        0 => End,
+        1 => Seq(seq),
+        2 => Time(time),
+    }
 }
 
 /// A page, and the end of its conversation.

@@ -6,7 +6,6 @@
 
 mod attachments;
 mod conversations;
-mod field;
 mod messages;
 mod records;
 mod registry;

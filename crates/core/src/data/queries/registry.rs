@@ -3,7 +3,6 @@
 
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault};
 
-use super::field::{Field, structs};
 use super::transcript::Recorder;
 use super::{
     ActivityOf, AppliedEdit, AttachmentOf, ChunkOf, ClosedAfter, ClosedClassAfter, ConversationIdsOf,
@@ -14,6 +13,7 @@ use super::{
 };
 use crate::StateView;
 use crate::data::desk::query::{ActivityBefore, ChangesAfter, DeskOf, IndexStatus};
+use crate::encoding::{Field, fields};
 
 /// Maximum parts of one query.
 const PARTS_MAX: usize = 8;
@@ -31,7 +31,7 @@ pub enum AnswerError {
 
 macro_rules! registry {
     ($($tag:literal $type:ident { $($field:tt),* })*) => {
-        structs! { $($type { $($field),* })* }
+        $(fields! { $type { $($field),* } })*
 
         $(impl Request for $type {
             fn encode(&self, e: &mut Encoder) {

@@ -9,6 +9,7 @@ use crate::StateView;
 use crate::data::desk::row::DeskRow;
 use crate::data::query;
 use crate::data::row::{KeySetRow, MessageRow, ParticipantRow};
+use crate::encoding::fields;
 
 /// A reader's place in one conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,6 +20,8 @@ pub struct Viewer {
     /// token's role: an agent can be the visitor of a ticket.
     pub is_visitor: bool,
 }
+
+fields! { Viewer { member, is_visitor } }
 
 impl Viewer {
     /// A reader of all of a tenant's conversations.
@@ -41,6 +44,8 @@ pub struct ReadLimit {
     /// Maximum total size of their rows in bytes.
     pub bytes: usize,
 }
+
+fields! { ReadLimit { rows, bytes } }
 
 /// Messages and the rows that they refer to, still encrypted. A page has few authors and key sets and looks them
 /// up for each message, so B-tree maps are faster than hash maps.

@@ -6,6 +6,7 @@ use eunoe_types::{
 
 use crate::data::parent::row::Parent;
 use crate::data::revision_state::RevisionState;
+use crate::encoding::{Field, row};
 use crate::{FORMAT, known_format, table};
 
 /// A message.
@@ -112,9 +113,9 @@ impl MessageRow {
         attachments.iter().for_each(|id| {
             e.fixed(id.as_bytes());
         });
-        revision_state.encode(&mut e);
+        revision_state.put(&mut e);
         if let Some(parent) = parent {
-            parent.encode(&mut e);
+            parent.put(&mut e);
         }
         e.finish()
     }
@@ -137,7 +138,7 @@ impl MessageRow {
         for _ in 0..d.varint()? {
             let _attachment = d.array::<16>()?;
         }
-        Ok(RevisionState::decode(&mut d)? == RevisionState::Original)
+        Ok(RevisionState::take(&mut d)? == RevisionState::Original)
     }
 
     /// Encodes an existing row.
@@ -171,8 +172,8 @@ impl MessageRow {
                 })
             })?,
             attachments: d.list(limits::PARTS_MAX, |d| Ok(AttachmentId(d.array()?)))?,
-            revision_state: RevisionState::decode(&mut d)?,
-            parent: (!d.is_empty()).then(|| Parent::decode(&mut d)).transpose()?,
+            revision_state: RevisionState::take(&mut d)?,
+            parent: (!d.is_empty()).then(|| Parent::take(&mut d)).transpose()?,
         };
         d.finish()?;
         Ok(row)
@@ -186,24 +187,10 @@ pub(in crate::data) struct MessageIdRow {
     pub(in crate::data) seq: Seq,
 }
 
+row! { MessageIdRow { seq } }
+
 impl MessageIdRow {
     pub(in crate::data) fn key(conversation: &ConversationId, id: &MessageId) -> Vec<u8> {
         table::key(table::MESSAGE_ID, &[conversation.as_bytes(), id.as_bytes()])
-    }
-
-    pub(in crate::data) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(16);
-        e.u8(FORMAT).varint(self.seq.0);
-        e.finish()
-    }
-
-    pub(in crate::data) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            seq: Seq(d.varint()?),
-        };
-        d.finish()?;
-        Ok(row)
     }
 }

@@ -6,6 +6,7 @@ use eunoe_types::{
     ConversationId, Day, DecodeError, Decoder, Encoder, KeyRefs, Kid, RetentionClass, Seq, TimeMs, limits,
 };
 
+use crate::encoding::{List, PlusOne, Trailing, fields, row, value, variants};
 use crate::{FORMAT, known_format, table};
 
 pub(super) use message::MessageFields;
@@ -21,6 +22,8 @@ pub enum Profile {
     /// Authors own their parts.
     Peer = 2,
 }
+
+value! { Profile: |it, e| e.u8(*it as u8), |d| Self::from_tag(d.u8()?) }
 
 impl Profile {
     /// Returns the profile with this stored tag.
@@ -45,6 +48,8 @@ pub enum ParticipantKind {
     Bot = 3,
 }
 
+value! { ParticipantKind: |it, e| e.u8(*it as u8), |d| Self::from_tag(d.u8()?) }
+
 impl ParticipantKind {
     /// Returns the kind with this stored tag.
     pub fn from_tag(tag: u8) -> Result<Self, DecodeError> {
@@ -66,6 +71,13 @@ pub enum ConversationState {
     Closed(TimeMs),
 }
 
+variants! {
+    ConversationState {
+        1 => Open,
+        2 => Closed(time),
+    }
+}
+
 /// The immutable part of a conversation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConversationRow {
@@ -83,6 +95,18 @@ pub struct ConversationRow {
     pub purposes: Vec<String>,
     /// Title and external reference, encrypted. Empty once one of their keys is erased and purged.
     pub sealed: Vec<u8>,
+}
+
+row! {
+    ConversationRow {
+        profile,
+        principal,
+        tenant,
+        created,
+        retention,
+        purposes: List(limits::PURPOSES_MAX),
+        sealed,
+    }
 }
 
 /// The mutable part of a conversation: one small row, written once per batch regardless of the number of
@@ -107,6 +131,19 @@ pub struct HeadRow {
     pub before_annotations: Option<TimeMs>,
 }
 
+row! {
+    HeadRow {
+        last_seq,
+        last_time,
+        participants,
+        key_sets,
+        revisions,
+        usable,
+        state,
+        before_annotations: Trailing,
+    }
+}
+
 /// The key sets that messages may refer to by number: those of the two newest days, in the order in which
 /// days appeared in the conversation. This keeps the messages that use a set close together, regardless of
 /// clocks.
@@ -121,6 +158,8 @@ pub struct UsableKeySets {
     /// Sets before this one may be erased.
     pub erased_before: u32,
 }
+
+fields! { UsableKeySets { newest, newest_from, from, erased_before } }
 
 /// A participant.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -149,41 +188,11 @@ pub struct KeySetRow {
     pub erased: bool,
 }
 
+row! { KeySetRow { day, refs, first, usable_from, erased } }
+
 impl ConversationRow {
     pub(super) fn key(id: &ConversationId) -> Vec<u8> {
         table::key(table::CONVERSATION, &[id.as_bytes()])
-    }
-
-    pub(super) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(64 + self.sealed.len());
-        e.u8(FORMAT)
-            .u8(self.profile as u8)
-            .fixed(self.principal.as_bytes())
-            .fixed(self.tenant.as_bytes());
-        e.varint(self.created.0)
-            .u8(self.retention.0)
-            .varint(self.purposes.len() as u64);
-        self.purposes.iter().for_each(|purpose| {
-            e.text(purpose);
-        });
-        e.bytes(&self.sealed);
-        e.finish()
-    }
-
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            profile: Profile::from_tag(d.u8()?)?,
-            principal: Kid(d.array()?),
-            tenant: Kid(d.array()?),
-            created: TimeMs(d.varint()?),
-            retention: RetentionClass(d.u8()?),
-            purposes: d.list(limits::PURPOSES_MAX, |d| d.text().map(str::to_owned))?,
-            sealed: d.bytes()?.to_vec(),
-        };
-        d.finish()?;
-        Ok(row)
     }
 }
 
@@ -196,44 +205,6 @@ impl HeadRow {
     pub(super) fn key(id: &ConversationId) -> Vec<u8> {
         table::key(table::HEAD, &[id.as_bytes()])
     }
-
-    pub(super) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(24);
-        e.u8(FORMAT).varint(self.last_seq.0).varint(self.last_time.0);
-        e.varint(u64::from(self.participants))
-            .varint(u64::from(self.key_sets))
-            .varint(self.revisions);
-        self.usable.encode(&mut e);
-        match self.state {
-            ConversationState::Open => e.u8(1),
-            ConversationState::Closed(time) => e.u8(2).varint(time.0),
-        };
-        if let Some(time) = self.before_annotations {
-            e.varint(time.0);
-        }
-        e.finish()
-    }
-
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            last_seq: Seq(d.varint()?),
-            last_time: TimeMs(d.varint()?),
-            participants: d.varint_u32()?,
-            key_sets: d.varint_u32()?,
-            revisions: d.varint()?,
-            usable: UsableKeySets::decode(&mut d)?,
-            state: match d.u8()? {
-                1 => ConversationState::Open,
-                2 => ConversationState::Closed(TimeMs(d.varint()?)),
-                unknown => return Err(DecodeError::UnknownTag(unknown)),
-            },
-            before_annotations: (!d.is_empty()).then(|| d.varint().map(TimeMs)).transpose()?,
-        };
-        d.finish()?;
-        Ok(row)
-    }
 }
 
 impl UsableKeySets {
@@ -244,22 +215,6 @@ impl UsableKeySets {
             self.newest = day;
             self.newest_from = number;
         }
-    }
-
-    fn encode(self, e: &mut Encoder) {
-        e.varint(u64::from(self.newest.0))
-            .varint(u64::from(self.newest_from))
-            .varint(u64::from(self.from))
-            .varint(u64::from(self.erased_before));
-    }
-
-    fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            newest: Day(d.varint_u32()?),
-            newest_from: d.varint_u32()?,
-            from: d.varint_u32()?,
-            erased_before: d.varint_u32()?,
-        })
     }
 }
 
@@ -291,29 +246,6 @@ impl KeySetRow {
     pub(super) fn key(id: &ConversationId, number: u32) -> Vec<u8> {
         table::key(table::KEY_SET, &[id.as_bytes(), &number.to_be_bytes()])
     }
-
-    pub(super) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(112);
-        self.refs.encode(e.u8(FORMAT).varint(u64::from(self.day.0)));
-        e.varint(self.first.0)
-            .varint(u64::from(self.usable_from))
-            .u8(u8::from(self.erased));
-        e.finish()
-    }
-
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let row = Self {
-            day: Day(d.varint_u32()?),
-            refs: KeyRefs::decode(&mut d)?,
-            first: Seq(d.varint()?),
-            usable_from: d.varint_u32()?,
-            erased: d.flag()?,
-        };
-        d.finish()?;
-        Ok(row)
-    }
 }
 
 /// Records that a kid participates in, or owns parts of, a conversation.
@@ -323,25 +255,10 @@ pub(super) struct SubjectRow {
     pub(super) participant: Option<u32>,
 }
 
+row! { SubjectRow { participant: PlusOne } }
+
 impl SubjectRow {
     pub(super) fn key(kid: &Kid, conversation: &ConversationId) -> Vec<u8> {
         table::key(table::SUBJECT, &[kid.as_bytes(), conversation.as_bytes()])
-    }
-
-    pub(super) fn encode(self) -> Vec<u8> {
-        let mut e = Encoder::with_capacity(8);
-        e.u8(FORMAT)
-            .varint(self.participant.map_or(0, |number| u64::from(number) + 1));
-        e.finish()
-    }
-
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let number = d.varint_u32()?;
-        d.finish()?;
-        Ok(Self {
-            participant: number.checked_sub(1),
-        })
     }
 }

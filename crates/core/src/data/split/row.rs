@@ -1,9 +1,10 @@
 //! The row and the operations of a split.
 
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault, GroupId};
+use eunoe_types::{Fault, GroupId};
 
+use crate::encoding::{row, variants};
 use crate::state_view::decoded;
-use crate::{FORMAT, ShardRange, StateView, known_format, table};
+use crate::{ShardRange, StateView, table};
 
 /// A step of a split. Each can be repeated, and a late copy has no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,6 +22,14 @@ pub enum SplitStep {
     Trim,
 }
 
+variants! {
+    SplitStep {
+        1 => Freeze { child, shards },
+        2 => Resume(child),
+        3 => Trim,
+    }
+}
+
 /// The shards of a group that took part in a split.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SplitRow {
@@ -29,6 +38,8 @@ pub struct SplitRow {
     /// How far its last split has come.
     pub stage: SplitStage,
 }
+
+row! { SplitRow { shards, stage } }
 
 /// The progress of a split in one group.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,6 +59,14 @@ pub enum SplitStage {
     Done,
 }
 
+variants! {
+    SplitStage {
+        1 => Frozen { child, index, given },
+        2 => Trimming(next),
+        3 => Done,
+    }
+}
+
 impl SplitRow {
     pub(super) const KEY: [u8; 1] = [table::SPLIT];
 
@@ -62,58 +81,5 @@ impl SplitRow {
             SplitStage::Frozen { child, .. } => Some(child),
             SplitStage::Trimming(_) | SplitStage::Done => None,
         }
-    }
-
-    pub(super) fn encode(&self) -> Vec<u8> {
-        let mut e = Encoder::new();
-        self.shards.encode(e.u8(FORMAT));
-        match &self.stage {
-            SplitStage::Frozen { child, given, index } => {
-                given.encode(e.u8(1).varint(child.0.into()).varint(*index));
-            }
-            SplitStage::Trimming(next) => drop(e.u8(2).bytes(next)),
-            SplitStage::Done => drop(e.u8(3)),
-        }
-        e.finish()
-    }
-
-    pub(in crate::data) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes);
-        known_format(&mut d)?;
-        let shards = ShardRange::decode(&mut d)?;
-        let stage = match d.u8()? {
-            1 => SplitStage::Frozen {
-                child: GroupId(d.varint_u32()?),
-                index: d.varint()?,
-                given: ShardRange::decode(&mut d)?,
-            },
-            2 => SplitStage::Trimming(d.bytes()?.to_vec()),
-            3 => SplitStage::Done,
-            unknown => return Err(DecodeError::UnknownTag(unknown)),
-        };
-        d.finish()?;
-        Ok(Self { shards, stage })
-    }
-}
-
-impl SplitStep {
-    pub(in crate::data) fn encode(self, e: &mut Encoder) {
-        match self {
-            Self::Freeze { child, shards } => shards.encode(e.u8(1).varint(child.0.into())),
-            Self::Resume(child) => drop(e.u8(2).varint(child.0.into())),
-            Self::Trim => drop(e.u8(3)),
-        }
-    }
-
-    pub(in crate::data) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        Ok(match d.u8()? {
-            1 => Self::Freeze {
-                child: GroupId(d.varint_u32()?),
-                shards: ShardRange::decode(d)?,
-            },
-            2 => Self::Resume(GroupId(d.varint_u32()?)),
-            3 => Self::Trim,
-            unknown => return Err(DecodeError::UnknownTag(unknown)),
-        })
     }
 }

@@ -51,7 +51,7 @@ pub(crate) fn record(txn: &mut Txn<'_>, new: &ShareKeys) -> Result<Answer, Fault
     if !is_valid {
         return Ok(Err(Rejection::BadSharing));
     }
-    txn.put(ShareKeys::key(&RootRow::key(epoch, attempt)), new.encode_row());
+    txn.put(ShareKeys::key(&RootRow::key(epoch, attempt)), new.encode());
     Ok(Ok(Reply::Done))
 }
 
@@ -72,7 +72,7 @@ fn record_current(txn: &mut Txn<'_>, now: &EpochRow, new: &ShareKeys) -> Result<
     }
     txn.put(
         ShareKeys::key(&RootRow::key(now.epoch, now.attempt)),
-        new.encode_row(),
+        new.encode(),
     );
     Ok(Ok(Reply::Done))
 }
