@@ -20,9 +20,8 @@ use eunoe_types::{
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tokio::time::Instant;
 
-use super::DeskService;
 use super::entry::{Inbox, InboxEntry};
-use super::index;
+use super::{DeskService, index};
 
 /// Interval at which a stream looks for changes.
 const INTERVAL: Duration = Duration::from_millis(100);

@@ -8,8 +8,7 @@ use eunoe_crypto::{
 };
 use eunoe_types::{Bucket, ConversationId, Kid, TimeMs};
 
-use crate::KeyringError;
-use crate::{Tenant, Unsealed};
+use crate::{KeyringError, Tenant, Unsealed};
 
 /// The number of the first generation of every key.
 const FIRST_GENERATION: u32 = 1;

@@ -14,10 +14,9 @@ use eunoe_crypto::{
 };
 use eunoe_types::{Fault, Kid, limits};
 
-use crate::KeyringError;
-use crate::Unsealed;
 use crate::error::undecryptable;
 use crate::pages::page_name;
+use crate::{KeyringError, Unsealed};
 
 /// Target size of one chunk. A replicated entry should be small enough not to delay heartbeats.
 const CHUNK_BYTES: usize = 200 * 1024;

@@ -4,10 +4,9 @@
 mod support;
 
 use std::fs::{self, File};
-use std::hint;
 use std::os::unix::fs::FileExt as _;
-use std::thread;
 use std::time::Duration;
+use std::{hint, thread};
 
 use eunoe_core::control::{self, Reply};
 use eunoe_crypto::{MetaPage, PageId, SecretKey, Tree};

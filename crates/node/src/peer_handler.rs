@@ -20,6 +20,7 @@ use eunoe_cluster::peer::outcome::{
     ApprovalRefusal, ChangeOutcome, ChangeRefusal, GrantedLease, GroupChange, PeerState, ProposeOutcome,
     RefusedGrant, RootMaterial, RootPart,
 };
+use eunoe_cluster::peer::plain::PlainHandler;
 use eunoe_cluster::peer::replica::ReplicaHandler;
 use eunoe_cluster::transparency::cosign;
 use eunoe_core::{CLUSTER_VERSION, control};
@@ -27,9 +28,10 @@ use eunoe_crypto::SecretBytes;
 use eunoe_desk::search_index::Indexer;
 use eunoe_evidence::SignedCheckpoint;
 use eunoe_proto::peer::{
-    DescribeReplicasResponse, FindCandidatesRequest, FindCandidatesResponse, FollowRequest, FollowResponse,
-    MeasureUsageRequest, MeasureUsageResponse, QueryRequest, QueryResponse, ReportRollbackRequest,
-    UploadPartRequest, UploadPartResponse,
+    AwaitAppliedRequest, AwaitAppliedResponse, CosignRequest, CosignResponse, DescribeReplicasResponse,
+    FindCandidatesRequest, FindCandidatesResponse, FlushLedgerRequest, FlushLedgerResponse, FollowRequest,
+    FollowResponse, MeasureUsageRequest, MeasureUsageResponse, QueryRequest, QueryResponse,
+    ReportRollbackRequest, ReportRollbackResponse, UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::{GroupHandle, ProposeError, Turn};
 use eunoe_types::{BootId, ConversationId, Fault, GroupId, NodeId};
@@ -138,6 +140,43 @@ impl ReplicaHandler for Handler {
 }
 
 #[async_trait::async_trait]
+impl PlainHandler for Handler {
+    async fn await_applied(&self, _: NodeId, request: AwaitAppliedRequest) -> Option<AwaitAppliedResponse> {
+        let control = self.shared.group(GroupId::CONTROL)?;
+        control
+            .wait_applied(request.control_index, AWAIT_TIMEOUT)
+            .await
+            .ok()?;
+        // The entry may announce a key, which the caller then expects this node to accept.
+        peer_entries::update_directory(&self.shared, &control).ok()?;
+        Some(AwaitAppliedResponse {})
+    }
+
+    async fn cosign(&self, _: NodeId, request: CosignRequest) -> Option<CosignResponse> {
+        let line = match SignedCheckpoint::parse(request.checkpoint.as_bytes()) {
+            Ok(signed) => cosign::own(&self.shared, signed.checkpoint()).await,
+            Err(_) => None,
+        };
+        let line = line.map(|line| line.to_string()).unwrap_or_default();
+        Some(CosignResponse { line })
+    }
+
+    async fn flush_ledger(&self, _: NodeId, _: FlushLedgerRequest) -> Option<FlushLedgerResponse> {
+        let is_stored = self.ledger.flushed_with_counts().await;
+        is_stored.then_some(FlushLedgerResponse {})
+    }
+
+    async fn report_rollback(
+        &self,
+        from: NodeId,
+        request: ReportRollbackRequest,
+    ) -> Option<ReportRollbackResponse> {
+        let quarantined = quarantine::receive(&self.shared, &self.rollbacks, from, request).await?;
+        Some(ReportRollbackResponse { quarantined })
+    }
+}
+
+#[async_trait::async_trait]
 impl PeerHandler for Handler {
     async fn propose(&self, from: NodeId, group: GroupId, command: Bytes) -> ProposeOutcome {
         let Some(group) = self.shared.group(group) else {
@@ -188,12 +227,6 @@ impl PeerHandler for Handler {
         }
     }
 
-    async fn cosign(&self, checkpoint: &str) -> Option<String> {
-        let signed = SignedCheckpoint::parse(checkpoint.as_bytes()).ok()?;
-        let line = cosign::own(&self.shared, signed.checkpoint()).await;
-        line.map(|line| line.to_string())
-    }
-
     async fn release_root(
         &self,
         from: NodeId,
@@ -210,23 +243,6 @@ impl PeerHandler for Handler {
 
     async fn renew_lease(&self, from: NodeId) -> Result<GrantedLease, RefusedGrant> {
         lease::grant(&self.shared, from).await
-    }
-
-    async fn await_applied(&self, control_index: u64) -> bool {
-        let Some(control) = self.shared.group(GroupId::CONTROL) else {
-            return false;
-        };
-        // The entry may announce a key, which the caller then expects this node to accept.
-        control.wait_applied(control_index, AWAIT_TIMEOUT).await.is_ok()
-            && peer_entries::update_directory(&self.shared, &control).is_ok()
-    }
-
-    async fn flush_ledger(&self) -> bool {
-        self.ledger.flushed_with_counts().await
-    }
-
-    async fn report_rollback(&self, from: NodeId, report: ReportRollbackRequest) -> Option<bool> {
-        quarantine::receive(&self.shared, &self.rollbacks, from, report).await
     }
 
     async fn relay_typing(&self, conversation: ConversationId, participant: u32, active: bool) {

@@ -14,6 +14,7 @@ use eunoe_cluster::telemetry::metrics;
 use eunoe_cluster::telemetry::trace::{self, Stage};
 use eunoe_core::control::{self, ErasureRow};
 use eunoe_keyring::Tenant;
+use eunoe_proto::peer::AwaitAppliedRequest;
 use eunoe_types::{ConversationId, ErasureId, Fault, Incarnation, Kid, LogPosition, TenantId};
 use futures::future::{join_all, try_join_all};
 use prost_types::Timestamp;
@@ -175,7 +176,8 @@ impl CallContext {
             .filter(|node| *node != here && !recovery_holders.contains(node));
         let deadline = Instant::now() + FENCE_SPREAD;
         let confirmed = others.map(async |node| {
-            let confirmed = self.peers.await_applied(node, control_index, FENCE_SPREAD).await;
+            let request = AwaitAppliedRequest { control_index };
+            let confirmed = self.peers.await_applied(node, request, FENCE_SPREAD).await;
             if let Err(error) = confirmed {
                 tracing::debug!(%node, %error, "a node did not confirm that it applied a fence");
                 tokio::time::sleep_until(deadline).await;

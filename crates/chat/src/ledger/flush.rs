@@ -9,6 +9,7 @@ use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::node_error::NodeError;
 use eunoe_core::control::{self, KeyState};
 use eunoe_core::record::{Expected, RecordWrite};
+use eunoe_proto::peer::FlushLedgerRequest;
 use eunoe_types::{Bucket, Fault, GroupId, Kid, TenantId};
 use futures::future::{FutureExt as _, join_all};
 use futures::stream::{FuturesUnordered, StreamExt as _};
@@ -204,7 +205,13 @@ impl AccessLedger {
         let flushes = nodes.into_iter().map(async |node| {
             let is_flushed = match node == control.node_id() {
                 true => self.buffer.flushed_with_counts().await,
-                false => self.context.peers.flush_ledger(node, FLUSH_TIMEOUT).await.is_ok(),
+                false => {
+                    let peers = &self.context.peers;
+                    peers
+                        .flush_ledger(node, FlushLedgerRequest {}, FLUSH_TIMEOUT)
+                        .await
+                        .is_ok()
+                }
             };
             (!is_flushed).then_some(node)
         });

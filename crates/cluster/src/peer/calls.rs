@@ -6,7 +6,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use eunoe_core::Row;
 use eunoe_crypto::SecretBytes;
-use eunoe_proto::peer::ReportRollbackRequest;
 use eunoe_raft::TransportError;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use eunoe_vault::Slot;
@@ -16,6 +15,7 @@ use super::outcome::{
     ApprovalRefusal, ChangeOutcome, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome,
     RootMaterial, RootPart,
 };
+use super::plain::PlainCalls;
 use super::replica::ReplicaCalls;
 
 /// A transport-independent handle for calling peers. Clones share the connections.
@@ -30,7 +30,7 @@ pub type Peers = Arc<dyn PeerCalls>;
 /// - A no-effect outcome is returned only if the call was never sent, or the peer reported that it had no
 ///   effect.
 #[async_trait::async_trait]
-pub trait PeerCalls: ReplicaCalls {
+pub trait PeerCalls: PlainCalls + ReplicaCalls {
     /// Forwards an encrypted command to `to`, the presumed leader of `group`. Completes within `deadline`.
     async fn propose(&self, to: NodeId, group: GroupId, command: Bytes, deadline: Duration)
     -> ProposeOutcome;
@@ -56,15 +56,6 @@ pub trait PeerCalls: ReplicaCalls {
         timeout: Duration,
     ) -> Result<SecretBytes, GrantError>;
 
-    /// Asks `to` to cosign a checkpoint of the transparency log. Returns its signature line, or `None` if its
-    /// tree differs.
-    async fn cosign(
-        &self,
-        to: NodeId,
-        checkpoint: String,
-        timeout: Duration,
-    ) -> Result<Option<String>, TransportError>;
-
     /// Sends `to` a root for its memory, a share for its vault, or both, provided that it signs the transfer
     /// keys. Returns `Ok` once the share is durable there.
     async fn install_root(
@@ -76,25 +67,6 @@ pub trait PeerCalls: ReplicaCalls {
 
     /// Requests a lease from `to`, the presumed leader of the control group. Completes within `timeout`.
     async fn renew_lease(&self, to: NodeId, timeout: Duration) -> Result<GrantedLease, TransportError>;
-
-    /// Waits until `to` has applied an entry of the control group.
-    async fn await_applied(
-        &self,
-        to: NodeId,
-        control_index: u64,
-        timeout: Duration,
-    ) -> Result<(), TransportError>;
-
-    /// Waits until `to` has stored the reads that it has served in the access ledger.
-    async fn flush_ledger(&self, to: NodeId, timeout: Duration) -> Result<(), TransportError>;
-
-    /// Reports a rolled-back node to `to`, and returns whether `to` treats it as quarantined.
-    async fn report_rollback(
-        &self,
-        to: NodeId,
-        report: ReportRollbackRequest,
-        timeout: Duration,
-    ) -> Result<bool, TransportError>;
 
     /// Relays a typing notice to the tails on `to`.
     async fn relay_typing(

@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use eunoe_crypto::SecretBytes;
-use eunoe_proto::peer::ReportRollbackRequest;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use eunoe_vault::Slot;
 
@@ -10,6 +9,7 @@ use super::outcome::{
     ApprovalRefusal, ChangeOutcome, GrantedLease, GroupChange, PeerState, ProposeOutcome, RefusedGrant,
     RootMaterial, RootPart,
 };
+use super::plain::PlainHandler;
 use super::replica::ReplicaHandler;
 
 /// Proves that the recipient of root material is the node itself, not an attacker with its certificate. The
@@ -31,7 +31,7 @@ pub trait TransferSigner: Send + Sync {
 /// - Never return a no-effect outcome once a command may be in a log. A handler that is dropped (the peer
 ///   disconnected, or its deadline passed) may leave the command there.
 #[async_trait::async_trait]
-pub trait PeerHandler: TransferSigner + ReplicaHandler {
+pub trait PeerHandler: TransferSigner + PlainHandler + ReplicaHandler {
     /// Proposes a command to `group`, if this node leads it.
     async fn propose(&self, from: NodeId, group: GroupId, command: Bytes) -> ProposeOutcome;
 
@@ -48,26 +48,12 @@ pub trait PeerHandler: TransferSigner + ReplicaHandler {
         boot_id: BootId,
     ) -> Result<SecretBytes, RefusedGrant>;
 
-    /// Cosigns a checkpoint of the transparency log. Returns `None` if this node's tree differs or is
-    /// smaller.
-    async fn cosign(&self, checkpoint: &str) -> Option<String>;
-
     /// Stores the root material sent by `from`, which must lead the control group. Returns once the share is
     /// durable.
     async fn install_root(&self, from: NodeId, material: RootMaterial) -> Result<(), RefusedGrant>;
 
     /// Grants `from` a key lease, if this node leads the control group.
     async fn renew_lease(&self, from: NodeId) -> Result<GrantedLease, RefusedGrant>;
-
-    /// Waits until the control group entry is applied locally. Returns false on timeout.
-    async fn await_applied(&self, control_index: u64) -> bool;
-
-    /// Stores the reads that this node has served in the access ledger. Returns whether all were stored.
-    async fn flush_ledger(&self) -> bool;
-
-    /// Checks the report of a rolled-back node, and returns whether that node is quarantined. `None` if the report
-    /// cannot be checked yet.
-    async fn report_rollback(&self, from: NodeId, report: ReportRollbackRequest) -> Option<bool>;
 
     /// Relays a typing notice to the tails on this node. Must not wait for a slow tail.
     async fn relay_typing(&self, conversation: ConversationId, participant: u32, active: bool);

@@ -4,4 +4,5 @@ pub mod calls;
 pub mod handler;
 pub mod inbound;
 pub mod outcome;
+pub mod plain;
 pub mod replica;

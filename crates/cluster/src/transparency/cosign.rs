@@ -7,6 +7,7 @@ use std::time::Duration;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, NodeKeys};
 use eunoe_evidence::{Checkpoint, SignatureLine, SignedCheckpoint};
+use eunoe_proto::peer::CosignRequest;
 use eunoe_types::{Fault, GroupId};
 use futures::future::join_all;
 
@@ -93,9 +94,10 @@ async fn request_cosignature(
     if keys.node == shared.config.node_id {
         return own(shared, signed.checkpoint()).await;
     }
-    let response = shared
-        .peers
-        .cosign(keys.node, text.to_owned(), COSIGN_TIMEOUT)
-        .await;
-    SignatureLine::parse(&response.ok()??).ok()
+    let request = CosignRequest {
+        checkpoint: text.to_owned(),
+    };
+    let response = shared.peers.cosign(keys.node, request, COSIGN_TIMEOUT).await;
+    // The empty line of a node whose tree differs is no signature.
+    SignatureLine::parse(&response.ok()?.line).ok()
 }

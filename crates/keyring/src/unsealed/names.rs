@@ -3,8 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
-use eunoe_core::StateView;
-use eunoe_core::control;
+use eunoe_core::{StateView, control};
 use eunoe_crypto::{IndexKind, IndexRecord, LeafName, Locator, LocatorKey, LookupKey};
 use eunoe_types::{Bucket, ConversationId, Fault, Kid, TenantId, limits};
 

@@ -72,7 +72,7 @@ async fn deliver(shared: &NodeContext, rollbacks: &Arc<Rollbacks>, finding: Repo
         .peers
         .report_rollback(NodeId(finding.node_id), finding.clone(), CALL_TIMEOUT)
         .await;
-    match answer {
+    match answer.map(|response| response.quarantined) {
         Ok(true) => {
             store(
                 shared,

@@ -14,9 +14,8 @@ use eunoe_proto::policy::{
 use eunoe_proto::record::Settings;
 use eunoe_types::{ErrorCode, Kid, TenantId, TimeMs};
 
-use super::PolicyService;
 use super::validate::validate;
-use super::{floors, former};
+use super::{PolicyService, floors, former};
 use crate::tenant_records::TenantRecords;
 
 /// Maximum versions of a policy.

@@ -10,14 +10,16 @@ use eunoe_cluster::peer::outcome::{
     ApprovalRefusal, ChangeOutcome, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome,
     RootMaterial, RootPart,
 };
+use eunoe_cluster::peer::plain::PlainCalls;
 use eunoe_cluster::telemetry::trace;
 use eunoe_core::Row;
 use eunoe_crypto::{Entropy as _, HandOver, SecretBytes, possession};
+use eunoe_proto::peer as proto;
 use eunoe_proto::peer::propose_response::Outcome;
 use eunoe_proto::peer::{
-    AwaitAppliedRequest, ChangeGroupRequest, CosignRequest, DrainRequest, EchoRequest, FlushLedgerRequest,
-    InstallRootRequest, JudgeNodeRequest, OpenHandOverRequest, PingRequest, PossessRequest, ProposeRequest,
-    RelayTypingRequest, ReleaseRootRequest, RenewLeaseRequest, ReportRollbackRequest, RetireRequest,
+    ChangeGroupRequest, DrainRequest, EchoRequest, InstallRootRequest, JudgeNodeRequest, OpenHandOverRequest,
+    PingRequest, PossessRequest, ProposeRequest, RelayTypingRequest, ReleaseRootRequest, RenewLeaseRequest,
+    RetireRequest,
 };
 use eunoe_raft::TransportError;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
@@ -58,6 +60,26 @@ impl PeerClient {
         self.links.link(to, LinkChannel::Requests)
     }
 }
+
+macro_rules! plain_calls {
+    ($($(#[$doc:meta])* $call:ident($request:ident) -> $response:ident, else $refusal:literal;)*) => {
+        #[tonic::async_trait]
+        impl PlainCalls for PeerClient {$(
+            async fn $call(
+                &self,
+                to: NodeId,
+                request: proto::$request,
+                timeout: Duration,
+            ) -> Result<proto::$response, TransportError> {
+                let mut link = self.link(to)?;
+                let call = link.client.$call(with_timeout(request, timeout));
+                Ok(within(timeout, call).await?.into_inner())
+            }
+        )*}
+    };
+}
+
+eunoe_cluster::plain_peer_calls!(plain_calls);
 
 #[tonic::async_trait]
 impl PeerCalls for PeerClient {
@@ -156,20 +178,6 @@ impl PeerCalls for PeerClient {
         }
     }
 
-    async fn cosign(
-        &self,
-        to: NodeId,
-        checkpoint: String,
-        timeout: Duration,
-    ) -> Result<Option<String>, TransportError> {
-        let mut link = self.link(to)?;
-        let call = link
-            .client
-            .cosign(with_timeout(CosignRequest { checkpoint }, timeout));
-        let line = within(timeout, call).await?.into_inner().line;
-        Ok((!line.is_empty()).then_some(line))
-    }
-
     async fn install_root(
         &self,
         to: NodeId,
@@ -212,40 +220,6 @@ impl PeerCalls for PeerClient {
             ttl_ms: reply.ttl_ms,
             control_index: reply.control_index,
         })
-    }
-
-    async fn await_applied(
-        &self,
-        to: NodeId,
-        control_index: u64,
-        timeout: Duration,
-    ) -> Result<(), TransportError> {
-        let mut link = self.link(to)?;
-        let message = AwaitAppliedRequest { control_index };
-        within(timeout, link.client.await_applied(with_timeout(message, timeout)))
-            .await
-            .map(drop)
-    }
-
-    async fn flush_ledger(&self, to: NodeId, timeout: Duration) -> Result<(), TransportError> {
-        let mut link = self.link(to)?;
-        let request = with_timeout(FlushLedgerRequest {}, timeout);
-        within(timeout, link.client.flush_ledger(request)).await.map(drop)
-    }
-
-    async fn report_rollback(
-        &self,
-        to: NodeId,
-        report: ReportRollbackRequest,
-        timeout: Duration,
-    ) -> Result<bool, TransportError> {
-        let mut link = self.link(to)?;
-        let response = within(
-            timeout,
-            link.client.report_rollback(with_timeout(report, timeout)),
-        )
-        .await?;
-        Ok(response.into_inner().quarantined)
     }
 
     async fn relay_typing(

@@ -11,24 +11,24 @@ use eunoe_cluster::peer::outcome::{ChangeOutcome, ProposeOutcome, RefusedGrant, 
 use eunoe_cluster::telemetry::attribute::Attribute;
 use eunoe_cluster::telemetry::trace::{self, Stage};
 use eunoe_crypto::{DeferredShare, HandOver, possession};
+use eunoe_proto::peer as proto;
 use eunoe_proto::peer::peer_service_server::{PeerService, PeerServiceServer};
 use eunoe_proto::peer::propose_response::Outcome;
 use eunoe_proto::peer::{
-    AwaitAppliedRequest, AwaitAppliedResponse, ChangeGroupRequest, ChangeGroupResponse, CosignRequest,
-    CosignResponse, DescribeReplicasRequest, DescribeReplicasResponse, DrainRequest, DrainResponse,
-    EchoRequest, EchoResponse, FindCandidatesRequest, FindCandidatesResponse, FlushLedgerRequest,
-    FlushLedgerResponse, FollowRequest, FollowResponse, InstallRootRequest, InstallRootResponse,
-    JudgeNodeRequest, JudgeNodeResponse, MeasureUsageRequest, MeasureUsageResponse, OpenHandOverRequest,
-    OpenHandOverResponse, PingRequest, PingResponse, PossessRequest, PossessResponse, ProposeRequest,
-    ProposeResponse, QueryRequest, QueryResponse, RaftAppendRequest, RaftAppendResponse, RaftCallRequest,
-    RaftCallResponse, RaftSnapshotRequest, RaftSnapshotResponse, RelayTypingRequest, RelayTypingResponse,
-    ReleaseRootRequest, ReleaseRootResponse, RenewLeaseRequest, RenewLeaseResponse, ReportRollbackRequest,
-    ReportRollbackResponse, RetireRequest, RetireResponse, UploadPartRequest, UploadPartResponse,
+    ChangeGroupRequest, ChangeGroupResponse, DescribeReplicasRequest, DescribeReplicasResponse, DrainRequest,
+    DrainResponse, EchoRequest, EchoResponse, FindCandidatesRequest, FindCandidatesResponse, FollowRequest,
+    FollowResponse, InstallRootRequest, InstallRootResponse, JudgeNodeRequest, JudgeNodeResponse,
+    MeasureUsageRequest, MeasureUsageResponse, OpenHandOverRequest, OpenHandOverResponse, PingRequest,
+    PingResponse, PossessRequest, PossessResponse, ProposeRequest, ProposeResponse, QueryRequest,
+    QueryResponse, RaftAppendRequest, RaftAppendResponse, RaftCallRequest, RaftCallResponse,
+    RaftSnapshotRequest, RaftSnapshotResponse, RelayTypingRequest, RelayTypingResponse, ReleaseRootRequest,
+    ReleaseRootResponse, RenewLeaseRequest, RenewLeaseResponse, RetireRequest, RetireResponse,
+    UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::CallKind;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use eunoe_vault::Slot;
-use futures::future::ready;
+use futures::future::{BoxFuture, ready};
 use futures::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
 
 use tonic::service::interceptor::InterceptedService;
@@ -96,8 +96,29 @@ impl<R, H> PeerServer<R, H> {
     }
 }
 
+/// The methods of the plain calls, with the signature that `async_trait` would give them.
+macro_rules! plain_methods {
+    ($($(#[$doc:meta])* $call:ident($request:ident) -> $response:ident, else $refusal:literal;)*) => {$(
+        fn $call<'this: 'call, 'call>(
+            &'this self,
+            request: Request<proto::$request>,
+        ) -> BoxFuture<'call, Result<Response<proto::$response>, Status>>
+        where
+            Self: 'call,
+        {
+            Box::pin(async move {
+                let from = identity(&request)?.node;
+                let response = self.handler.$call(from, request.into_inner()).await;
+                response.map(Response::new).ok_or_else(|| Status::aborted($refusal))
+            })
+        }
+    )*};
+}
+
 #[tonic::async_trait]
 impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
+    eunoe_cluster::plain_peer_calls!(plain_methods);
+
     async fn raft_call(
         &self,
         request: Request<RaftCallRequest>,
@@ -325,13 +346,6 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         Ok(Response::new(ReleaseRootResponse { part: part.into() }))
     }
 
-    async fn cosign(&self, request: Request<CosignRequest>) -> Result<Response<CosignResponse>, Status> {
-        identity(&request)?;
-        let line = self.handler.cosign(&request.into_inner().checkpoint).await;
-        let line = line.unwrap_or_default();
-        Ok(Response::new(CosignResponse { line }))
-    }
-
     async fn open_hand_over(
         &self,
         request: Request<OpenHandOverRequest>,
@@ -386,38 +400,6 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
             ttl_ms: lease.ttl_ms,
             control_index: lease.control_index,
         }))
-    }
-
-    async fn await_applied(
-        &self,
-        request: Request<AwaitAppliedRequest>,
-    ) -> Result<Response<AwaitAppliedResponse>, Status> {
-        if self.handler.await_applied(request.get_ref().control_index).await {
-            Ok(Response::new(AwaitAppliedResponse {}))
-        } else {
-            Err(Status::aborted("the entry was not applied in time"))
-        }
-    }
-
-    async fn flush_ledger(
-        &self,
-        _: Request<FlushLedgerRequest>,
-    ) -> Result<Response<FlushLedgerResponse>, Status> {
-        match self.handler.flush_ledger().await {
-            true => Ok(Response::new(FlushLedgerResponse {})),
-            false => Err(Status::aborted("the ledger was not stored in time")),
-        }
-    }
-
-    async fn report_rollback(
-        &self,
-        request: Request<ReportRollbackRequest>,
-    ) -> Result<Response<ReportRollbackResponse>, Status> {
-        let from = identity(&request)?.node;
-        match self.handler.report_rollback(from, request.into_inner()).await {
-            Some(quarantined) => Ok(Response::new(ReportRollbackResponse { quarantined })),
-            None => Err(Status::aborted("the report cannot be checked yet")),
-        }
     }
 
     async fn relay_typing(

@@ -14,14 +14,16 @@ use eunoe_cluster::peer::outcome::{
     ApprovalRefusal, ChangeOutcome, ChangeRefusal, ClockReport, GrantedLease, GroupChange, PeerState,
     ProposeOutcome, RefusedGrant, RootMaterial, RootPart,
 };
+use eunoe_cluster::peer::plain::PlainHandler;
 use eunoe_cluster::peer::replica::ReplicaHandler;
 use eunoe_core::placement::Policy;
 use eunoe_crypto::SecretBytes;
 use eunoe_evidence::{Attester, Statement};
 use eunoe_proto::peer::{
-    DescribeReplicasResponse, FindCandidatesRequest, FindCandidatesResponse, FollowRequest, FollowResponse,
-    MeasureUsageRequest, MeasureUsageResponse, QueryRequest, QueryResponse, ReportRollbackRequest,
-    UploadPartRequest, UploadPartResponse,
+    AwaitAppliedRequest, AwaitAppliedResponse, CosignRequest, CosignResponse, DescribeReplicasResponse,
+    FindCandidatesRequest, FindCandidatesResponse, FlushLedgerRequest, FlushLedgerResponse, FollowRequest,
+    FollowResponse, MeasureUsageRequest, MeasureUsageResponse, QueryRequest, QueryResponse,
+    ReportRollbackRequest, ReportRollbackResponse, UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::{CallKind, Channel, PeerTransport as _, ServeError, Target, TransportError};
 use eunoe_server::peer::{GrpcTransport, PeerClient, PeerLinks, PeerServer};
@@ -203,6 +205,31 @@ impl ReplicaHandler for Handler {
 }
 
 #[tonic::async_trait]
+impl PlainHandler for Handler {
+    async fn await_applied(&self, _: NodeId, request: AwaitAppliedRequest) -> Option<AwaitAppliedResponse> {
+        (request.control_index == 77).then_some(AwaitAppliedResponse {})
+    }
+
+    async fn cosign(&self, _: NodeId, request: CosignRequest) -> Option<CosignResponse> {
+        let line = request.checkpoint.to_uppercase();
+        Some(CosignResponse { line })
+    }
+
+    async fn flush_ledger(&self, _: NodeId, _: FlushLedgerRequest) -> Option<FlushLedgerResponse> {
+        Some(FlushLedgerResponse {})
+    }
+
+    async fn report_rollback(
+        &self,
+        _: NodeId,
+        request: ReportRollbackRequest,
+    ) -> Option<ReportRollbackResponse> {
+        let quarantined = request.quarantined;
+        Some(ReportRollbackResponse { quarantined })
+    }
+}
+
+#[tonic::async_trait]
 impl PeerHandler for Handler {
     async fn propose(&self, from: NodeId, group: GroupId, command: Bytes) -> ProposeOutcome {
         match command.first() {
@@ -224,10 +251,6 @@ impl PeerHandler for Handler {
             3 => ChangeOutcome::Refused(ChangeRefusal::NoSpare),
             _ => ChangeOutcome::Unknown,
         }
-    }
-
-    async fn cosign(&self, checkpoint: &str) -> Option<String> {
-        (!checkpoint.is_empty()).then(|| checkpoint.to_uppercase())
     }
 
     async fn release_root(
@@ -272,22 +295,10 @@ impl PeerHandler for Handler {
         })
     }
 
-    async fn await_applied(&self, control_index: u64) -> bool {
-        control_index == 77
-    }
-
     async fn retire(&self, from: NodeId) -> bool {
         let mut callers = self.retired.lock().unwrap();
         callers.push(from);
         *callers == [NodeId(2); 2]
-    }
-
-    async fn flush_ledger(&self) -> bool {
-        true
-    }
-
-    async fn report_rollback(&self, _: NodeId, report: ReportRollbackRequest) -> Option<bool> {
-        Some(report.quarantined)
     }
 
     async fn relay_typing(&self, _: ConversationId, participant: u32, active: bool) {

@@ -5,10 +5,9 @@ use eunoe_core::data::{
     Append, AttachmentLink, CreateConversation, Edit, KeySetRef, NewParticipant, Operation, ParticipantKind,
     ParticipantRef, Profile, Section, StoreChunk, encode_command, encode_operation,
 };
-use eunoe_crypto::KeyRefs;
 use eunoe_crypto::{
     ChildKeys, ChunkAad, ContentKey, Context, ConversationRowAad, EditAad, KeyArena, KeyGeneration, KeyKind,
-    KeyRecord, KeyRef, LeafName, Levels, Locking, MessageAad, MetaPage, OsEntropy, PageId, PageKeys,
+    KeyRecord, KeyRef, KeyRefs, LeafName, Levels, Locking, MessageAad, MetaPage, OsEntropy, PageId, PageKeys,
     RowHeader, RowTag, SecretKey, Tree, key_commitment, root_commitment, seal,
 };
 use eunoe_types::{

@@ -10,14 +10,16 @@ use eunoe_cluster::peer::outcome::{
     ApprovalRefusal, ChangeOutcome, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome,
     RefusedGrant, RootMaterial, RootPart,
 };
+use eunoe_cluster::peer::plain::{PlainCalls, PlainHandler as _};
 use eunoe_cluster::peer::replica::{Changes, ReplicaCalls, ReplicaHandler as _};
 use eunoe_core::Row;
 use eunoe_crypto::SecretBytes;
 use eunoe_node::node::Node;
+use eunoe_proto::peer as proto;
 use eunoe_proto::peer::{
     DescribeReplicasResponse, FindCandidatesRequest, FindCandidatesResponse, FollowRequest,
-    MeasureUsageRequest, MeasureUsageResponse, QueryRequest, QueryResponse, ReportRollbackRequest,
-    UploadPartRequest, UploadPartResponse,
+    MeasureUsageRequest, MeasureUsageResponse, QueryRequest, QueryResponse, UploadPartRequest,
+    UploadPartResponse,
 };
 use eunoe_raft::{CallKind, PeerTransport, Target, TransportError, with_idle_timeout};
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
@@ -268,6 +270,27 @@ impl ReplicaCalls for Links {
     }
 }
 
+macro_rules! plain_calls {
+    ($($(#[$doc:meta])* $call:ident($request:ident) -> $response:ident, else $refusal:literal;)*) => {
+        #[async_trait::async_trait]
+        impl PlainCalls for Links {$(
+            async fn $call(
+                &self,
+                to: NodeId,
+                request: proto::$request,
+                timeout: Duration,
+            ) -> Result<proto::$response, TransportError> {
+                let from = self.own;
+                let serve = move |core: Node| boxed(async move { core.handler().$call(from, request).await });
+                let response = self.call_node(to, timeout, None, serve).await?;
+                response.ok_or(TransportError::Refused)
+            }
+        )*}
+    };
+}
+
+eunoe_cluster::plain_peer_calls!(plain_calls);
+
 #[async_trait::async_trait]
 impl PeerCalls for Links {
     async fn propose(
@@ -335,16 +358,6 @@ impl PeerCalls for Links {
             .await??)
     }
 
-    async fn cosign(
-        &self,
-        to: NodeId,
-        checkpoint: String,
-        timeout: Duration,
-    ) -> Result<Option<String>, TransportError> {
-        let serve = move |core: Node| boxed(async move { core.handler().cosign(&checkpoint).await });
-        self.call_node(to, timeout, None, serve).await
-    }
-
     async fn install_root(
         &self,
         to: NodeId,
@@ -372,37 +385,6 @@ impl PeerCalls for Links {
             .call_node(to, timeout, Err(RefusedGrant::Sealed), serve)
             .await?;
         granted.map_err(|_| TransportError::Refused)
-    }
-
-    async fn await_applied(
-        &self,
-        to: NodeId,
-        control_index: u64,
-        timeout: Duration,
-    ) -> Result<(), TransportError> {
-        let serve = move |core: Node| boxed(async move { core.handler().await_applied(control_index).await });
-        let applied = self.call_node(to, timeout, false, serve).await?;
-        applied.then_some(()).ok_or(TransportError::Refused)
-    }
-
-    async fn flush_ledger(&self, to: NodeId, timeout: Duration) -> Result<(), TransportError> {
-        let serve = move |core: Node| boxed(async move { core.handler().flush_ledger().await });
-        let flushed = self.call_node(to, timeout, false, serve).await?;
-        flushed.then_some(()).ok_or(TransportError::Refused)
-    }
-
-    async fn report_rollback(
-        &self,
-        to: NodeId,
-        report: ReportRollbackRequest,
-        timeout: Duration,
-    ) -> Result<bool, TransportError> {
-        let from = self.own;
-        let serve =
-            move |core: Node| boxed(async move { core.handler().report_rollback(from, report).await });
-        self.call_node(to, timeout, None, serve)
-            .await?
-            .ok_or(TransportError::Refused)
     }
 
     async fn relay_typing(

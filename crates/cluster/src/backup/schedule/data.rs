@@ -13,9 +13,8 @@ use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use super::count_uploaded;
 use super::retention::HOUR_MS;
 use crate::api_error::{ApiError, ApiResult};
-use crate::backup::SetPosition;
 use crate::backup::parts::{UPLOAD_TIMEOUT, refusal};
-use crate::backup::{BARRIER_TIMEOUT, Backups, UPLOADS, api_error};
+use crate::backup::{BARRIER_TIMEOUT, Backups, SetPosition, UPLOADS, api_error};
 use crate::groups::RemoteError;
 
 const KIND: BackupSetKind = BackupSetKind::Data;

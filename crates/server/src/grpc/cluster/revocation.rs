@@ -11,6 +11,7 @@ use eunoe_core::{Capability, StateView};
 use eunoe_node::survey;
 use eunoe_node::tolerance::{Part, tolerance};
 use eunoe_proto::cluster as proto;
+use eunoe_proto::peer::AwaitAppliedRequest;
 use eunoe_types::{ErrorCode, Fault, NodeId, Retry, TimeMs};
 use futures::future::join_all;
 
@@ -198,9 +199,10 @@ impl Cluster {
         let own = self.control().node_id();
         members.retain(|row| row.state.is_admitted() && row.id != own && Some(row.spki_sha256) != revoked);
         let peers = &self.context.peers;
+        let request = AwaitAppliedRequest { control_index: index };
         let calls = members
             .iter()
-            .map(|row| peers.await_applied(row.id, index, CONFIRM_TIMEOUT));
+            .map(|row| peers.await_applied(row.id, request, CONFIRM_TIMEOUT));
         let results = join_all(calls).await;
         let failed = members.iter().zip(results).filter(|(_, result)| result.is_err());
         Ok(failed.map(|(row, _)| row.id.0).collect())

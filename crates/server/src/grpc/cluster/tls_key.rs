@@ -7,6 +7,7 @@ use eunoe_cluster::env;
 use eunoe_cluster::identity::peer::PeerIdentity;
 use eunoe_core::control::{self, Command, KeyChange, KeyCommand, Rejection, TlsKeyStatus};
 use eunoe_proto::cluster as proto;
+use eunoe_proto::peer::AwaitAppliedRequest;
 use eunoe_types::{ErrorCode, NodeId};
 use futures::future::join_all;
 
@@ -82,9 +83,10 @@ impl Cluster {
         let index = self.control().read_barrier(CHANGE_TIMEOUT).await?.index;
         let members = self.control().with_view(control::admitted)??;
         let peers = &self.context.peers;
+        let request = AwaitAppliedRequest { control_index: index };
         let calls = members
             .iter()
-            .map(|member| peers.await_applied(*member, index, CONFIRM_TIMEOUT));
+            .map(|member| peers.await_applied(*member, request, CONFIRM_TIMEOUT));
         // This node has passed the barrier, even if it cannot call itself.
         let exempt = [changing, self.control().node_id()];
         let mut results = members.iter().zip(join_all(calls).await);

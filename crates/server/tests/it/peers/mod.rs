@@ -12,9 +12,10 @@ use eunoe_cluster::peer::outcome::{
     ApprovalRefusal, ChangeOutcome, ChangeRefusal, GrantError, GroupChange, ProposeOutcome, RefusedGrant,
     RootMaterial, RootPart,
 };
+use eunoe_cluster::peer::plain::PlainCalls as _;
 use eunoe_crypto::{DeferredShare, SecretBytes};
-use eunoe_proto::peer::PossessRequest;
 use eunoe_proto::peer::peer_service_client::PeerServiceClient;
+use eunoe_proto::peer::{AwaitAppliedRequest, PossessRequest};
 use eunoe_raft::{CallKind, Channel, PeerTransport as _, Removal, TransportError};
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use futures::stream::{self, StreamExt as _};
@@ -196,8 +197,10 @@ async fn roots_leases_and_positions_cross_the_link() {
         .await
         .expect("the lease is granted");
     assert_eq!((lease.ttl_ms, lease.control_index), (5_000, 77));
-    assert!(client.await_applied(to, 77, CALL_TIMEOUT).await.is_ok());
-    assert!(client.await_applied(to, 78, CALL_TIMEOUT).await.is_err());
+    let await_applied =
+        |control_index| client.await_applied(to, AwaitAppliedRequest { control_index }, CALL_TIMEOUT);
+    assert!(await_applied(77).await.is_ok());
+    assert!(await_applied(78).await.is_err());
 }
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! Directed scenarios in which a node returns with an earlier copy of its disk.
 
-use eunoe_cluster::peer::handler::PeerHandler as _;
+use eunoe_cluster::peer::plain::PlainHandler as _;
 use eunoe_core::data::{self, Operation};
 use eunoe_proto::peer::ReportRollbackRequest;
 use eunoe_types::{GroupId, NodeId};
@@ -180,7 +180,10 @@ impl World {
             self.operate(at, "refuse a learner's announcement", |_| {
                 let handler = handler.clone();
                 let claim = claim.clone();
-                async move { handler.report_rollback(NodeId(4), claim).await == Some(false) }
+                async move {
+                    let response = handler.report_rollback(NodeId(4), claim).await;
+                    response.map(|response| response.quarantined) == Some(false)
+                }
             })?;
         }
         let leader = self.leader_of(group).ok_or("no node leads")?;
