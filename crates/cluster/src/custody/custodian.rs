@@ -173,17 +173,8 @@ enum RemainingRoots {
     Retained,
 }
 
-/// Destroys obsolete shares and returns what remains. Once no old root is in memory or in flight, only the
-/// shares that the vault lists remain, and this also returns the oldest epoch whose keys they can unwrap.
-async fn destroy_obsolete_shares(
-    shared: &Arc<NodeContext>,
-    epoch: &EpochRow,
-    retention: Retention,
-    share_read: &mut ShareReadState,
-) -> Result<(RemainingRoots, Option<u64>), NodeError> {
-    if sabotage::is(Sabotage::AttestBeforeDestroy) && attest(shared, epoch.epoch).await? {
-        tokio::time::sleep(INTERVAL).await;
-    }
+/// Stops the use of the keys of earlier epochs, and returns whether they are gone from memory.
+async fn wipe_former_keys(shared: &Arc<NodeContext>, epoch: &EpochRow) -> Result<bool, NodeError> {
     let is_new = || owes_attestation(shared, epoch.epoch).unwrap_or_default();
     failpoint::reached_if(Failpoint::SwitchApplied, is_new);
     shared.keyring.refuse_before(epoch);
@@ -196,6 +187,21 @@ async fn destroy_obsolete_shares(
     // Another epoch may start while this one's keys drain. The caller checks the state again.
     let is_drained = shared.keyring.former_is_gone(epoch);
     failpoint::reached_if(Failpoint::RootWiped, || is_drained && is_new());
+    Ok(is_drained)
+}
+
+/// Destroys obsolete shares and returns what remains. Once no old root is in memory or in flight, only the
+/// shares that the vault lists remain, and this also returns the oldest epoch whose keys they can unwrap.
+async fn destroy_obsolete_shares(
+    shared: &Arc<NodeContext>,
+    epoch: &EpochRow,
+    retention: Retention,
+    share_read: &mut ShareReadState,
+) -> Result<(RemainingRoots, Option<u64>), NodeError> {
+    if sabotage::is(Sabotage::AttestBeforeDestroy) && attest(shared, epoch.epoch).await? {
+        tokio::time::sleep(INTERVAL).await;
+    }
+    let is_drained = wipe_former_keys(shared, epoch).await?;
     let current = slot_of(epoch)?;
     let now = epoch.clone();
     let vault = Arc::clone(&shared.vault);

@@ -44,6 +44,14 @@ struct StartedRaft {
     tombstone: Tombstone,
 }
 
+/// A group's tasks, and what they share with its handles.
+struct Background {
+    tasks: TaskSet,
+    barrier: Barrier,
+    leader_contact: LeaderContact,
+    change_lock: Arc<tokio::sync::Mutex<()>>,
+}
+
 /// Tracks who still uses a group, so that it is not removed or reopened under them.
 struct Usage {
     /// Held for as long as a handle of the group exists.
@@ -258,14 +266,8 @@ impl Starter {
         })
     }
 
-    fn handle(
-        &self,
-        group: GroupId,
-        started: StartedRaft,
-        storage: GroupStorage,
-        usage: Usage,
-        failures: Failures,
-    ) -> GroupHandle {
+    /// Starts the tasks that run for as long as a group does.
+    fn spawn_tasks(&self, group: GroupId, started: StartedRaft, failures: Failures) -> Background {
         let StartedRaft {
             raft,
             network,
@@ -284,13 +286,13 @@ impl Starter {
             self.parts.id,
             raft.clone(),
             leader_contact.clone(),
-            tombstone.clone(),
+            tombstone,
             config.clone(),
         ));
         let transfers = barrier.watch_transfers();
         tasks.spawn(follow_successors(
             raft.clone(),
-            network.clone(),
+            network,
             transfers,
             config.clone(),
         ));
@@ -298,11 +300,38 @@ impl Starter {
         let change_lock = Arc::new(tokio::sync::Mutex::new(()));
         tasks.spawn(complete_interrupted_changes(
             group,
-            raft.clone(),
+            raft,
             Arc::clone(&change_lock),
-            leadership.clone(),
+            leadership,
             config.election_timeout_min,
         ));
+        Background {
+            tasks,
+            barrier,
+            leader_contact,
+            change_lock,
+        }
+    }
+
+    fn handle(
+        &self,
+        group: GroupId,
+        started: StartedRaft,
+        storage: GroupStorage,
+        usage: Usage,
+        failures: Failures,
+    ) -> GroupHandle {
+        let config = &self.parts.config;
+        let leadership = started.leadership_tx.subscribe();
+        let raft = started.raft.clone();
+        let network = started.network.clone();
+        let tombstone = started.tombstone.clone();
+        let Background {
+            tasks,
+            barrier,
+            leader_contact,
+            change_lock,
+        } = self.spawn_tasks(group, started, failures);
         let admission = Admission::new(
             config.proposals_in_flight_max,
             config.proposal_bytes_in_flight_max,

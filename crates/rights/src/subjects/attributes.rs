@@ -93,6 +93,22 @@ pub(super) fn loss_of(stored: &Opened<Attribute>) -> (u64, u64) {
     )
 }
 
+/// Deletes the attributes with these names from the key that owns the journal.
+async fn delete_attributes(
+    journal: Journal<'_>,
+    purpose: &str,
+    attributes: &[Attribute],
+    is_binding: bool,
+) -> ApiResult<()> {
+    let (lost, _) = replaced(journal, purpose, attributes).await?;
+    let ids = attributes.iter().map(|it| attribute_id(purpose, &it.name));
+    let names = ids.map(|id| RecordName::new(Collection::Attribute, journal.owner, id));
+    let writes = names
+        .map(|name| RecordWrite::delete(name, Expected::Any))
+        .collect();
+    Loss::commit_attributes(journal, &lost, is_binding, writes).await
+}
+
 /// Returns the stored attributes that new ones delete or change, and the latest time of any that is stored or lost.
 async fn replaced(
     journal: Journal<'_>,
@@ -202,16 +218,7 @@ impl RightsService {
         let time = retry_conflicts(attempt).await?;
         // The person's other keys must not keep a value that this call replaces.
         for other in self.gate.keys(&subject, Reach::Named)?.in_use.into_iter().skip(1) {
-            let delete = || async {
-                let (lost, _) = replaced(journal(other), &purpose.name, &attributes).await?;
-                let ids = attributes.iter().map(|it| attribute_id(&purpose.name, &it.name));
-                let names = ids.map(|id| RecordName::new(Collection::Attribute, other, id));
-                let writes = names
-                    .map(|name| RecordWrite::delete(name, Expected::Any))
-                    .collect();
-                Loss::commit_attributes(journal(other), &lost, is_binding, writes).await
-            };
-            retry_conflicts(delete)
+            retry_conflicts(|| delete_attributes(journal(other), &purpose.name, &attributes, is_binding))
                 .await
                 .map_err(ApiError::after_the_effect)?;
         }

@@ -265,29 +265,27 @@ struct Stores<'a> {
     backups: Option<Arc<Backups>>,
 }
 
-/// Opens the client listener and builds its services.
-async fn client_service(
-    core: &Node,
-    node: Services,
-    network: &NetworkStack,
-    stores: Stores<'_>,
-    stop: &CancellationToken,
-) -> Result<Service, NodeError> {
+/// Builds the gRPC services for clients, and starts to report their health.
+fn client_routes(core: &Node, node: &Services, stores: Stores<'_>) -> Result<Routes, NodeError> {
     let shared = &core.shared;
     let audit: Arc<dyn Audit> = Arc::<TransparencyLog>::clone(stores.transparency_log);
-    let rights = Rights::new(&node, shared.faults.clone());
-    let erasures = Erasures::new(&node, Arc::clone(&audit), shared.faults.clone());
+    let rights = Rights::new(node, shared.faults.clone());
+    let erasures = Erasures::new(node, Arc::clone(&audit), shared.faults.clone());
     let erasures = ErasureServiceServer::new(erasures).max_decoding_message_size(REQUEST_BYTES_MAX);
-    let policies = PolicyServiceServer::new(Policies::new(&node, shared.faults.clone()))
+    let policies = PolicyServiceServer::new(Policies::new(node, shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX);
-    let accountability = Accountability::new(node.accountability, Arc::clone(&audit), shared.faults.clone());
+    let accountability = Accountability::new(
+        Arc::clone(&node.accountability),
+        Arc::clone(&audit),
+        shared.faults.clone(),
+    );
     let desk = DeskServiceServer::new(Desk::new(
-        node.desk,
+        Arc::clone(&node.desk),
         Arc::clone(&node.chat),
         shared.faults.clone(),
     ))
     .max_decoding_message_size(REQUEST_BYTES_MAX);
-    let chat = ChatServiceServer::new(Chat::new(node.chat, shared.faults.clone()))
+    let chat = ChatServiceServer::new(Chat::new(Arc::clone(&node.chat), shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX)
         .max_encoding_message_size(2 * REQUEST_BYTES_MAX);
     let cluster = Cluster::new(super::cluster_context(
@@ -308,11 +306,6 @@ async fn client_service(
     let (reporter, health) = tonic_health::server::health_reporter();
     shared.spawn(report_health(Arc::clone(shared), reporter));
 
-    let acceptor = client_acceptor(shared, network, Arc::clone(stores.trail))?;
-    let listener = listen(shared.config.listen.client).await?;
-    let gate = gate(core, network, node.gate)
-        .with_links(node.requests)
-        .auditing(Arc::clone(stores.trail));
     let services = with_accountability(with_rights(Routes::new(health), rights), accountability)
         .add_service(reflection_v1)
         .add_service(reflection_v1alpha)
@@ -322,6 +315,25 @@ async fn client_service(
         .add_service(audit)
         .add_service(policies)
         .add_service(cluster);
+    Ok(services)
+}
+
+/// Opens the client listener.
+async fn client_service(
+    core: &Node,
+    node: Services,
+    network: &NetworkStack,
+    stores: Stores<'_>,
+    stop: &CancellationToken,
+) -> Result<Service, NodeError> {
+    let shared = &core.shared;
+    let trail = Arc::clone(stores.trail);
+    let services = client_routes(core, &node, stores)?;
+    let acceptor = client_acceptor(shared, network, Arc::clone(&trail))?;
+    let listener = listen(shared.config.listen.client).await?;
+    let gate = gate(core, network, node.gate)
+        .with_links(node.requests)
+        .auditing(trail);
     let stop = stop.clone().cancelled_owned();
     let streams = shared.config.limits.streams_per_connection;
     let web = &shared.config.web;
