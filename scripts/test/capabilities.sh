@@ -6,11 +6,11 @@ cd "$(dirname "$0")/../.."
 capabilities_of() {
     case "$1" in
         *.md | crates/*/tests/*) return ;;
+        crates/desk/*) echo desk && return ;;
         crates/* | proto/* | tests/tests/scripted/* | tests/tests/common/* | Cargo.*) ;;
         tests/sim/src/* | tests/harness/src/*) ;;
         *) return ;;
     esac
-    [[ $1 != crates/desk/* ]] || { echo desk; return; }
     # Match below the crate, because its name can hide the capability: the crate `rights` also has erasures.
     case "/${1#crates/*/}" in
         /tests/tests/common/*) all ;;

@@ -1,7 +1,7 @@
 //! Conversations and messages, behind the policy gate.
 //!
-//! A call of [`messaging`] finds its encrypted rows in [`storage`], passes the [`gate`], decrypts with the [`cipher`], and
-//! is counted in the access [`ledger`]. The services of `eunoe-rights` use the same parts.
+//! A call of [`messaging`] finds its encrypted rows in [`storage`], passes the [`gate`], decrypts with the
+//! [`cipher`], and is counted in the access [`ledger`]. The services of `eunoe-rights` use the same parts.
 
 pub mod attribute_ids;
 pub mod call;

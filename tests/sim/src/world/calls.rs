@@ -36,8 +36,8 @@ impl Route {
 
 type ReplySender<T> = oneshot::Sender<Result<T, TransportError>>;
 
-/// Calls the process at the end of the route and runs `serve` there. Fails with `Unreachable` if there is no process, and
-/// with `Broken` if it exits during the call.
+/// Calls the process at the end of the route and runs `serve` there. Fails with `Unreachable` if there is no process,
+/// and with `Broken` if it exits during the call.
 pub(super) async fn call<T, S>(
     net: &Net,
     route: Route,
@@ -161,8 +161,8 @@ async fn forward<T: Send + 'static>(
 /// A response stream that may break.
 type Responses<A> = BoxStream<'static, Result<A, TransportError>>;
 
-/// Opens a stream to the process at the end of the route, whose responses arrive as they are produced. The process may refuse
-/// it with an error.
+/// Opens a stream to the process at the end of the route, whose responses arrive as they are produced. The process
+/// may refuse it with an error.
 pub(super) async fn open<Q, A, E, S>(
     net: &Net,
     route: Route,
