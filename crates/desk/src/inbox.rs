@@ -6,6 +6,7 @@ use eunoe_chat::page_token::{decode_cursor, encode_cursor, invalid_token};
 use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::wire::page_size;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::data::Place;
 use eunoe_proto::desk::{InboxFilter, ListInboxRequest};
 use eunoe_types::{ConversationId, Kid, TenantId, TimeMs};
 
@@ -31,10 +32,8 @@ pub struct InboxPage {
     pub omitted: Option<u64>,
 }
 
-/// A place in the order of activity, and a sequence number if it is that of a message.
-pub(crate) type Place = (TimeMs, ConversationId, u64);
-
-pub(crate) fn encode_place((time, id, seq): Place) -> String {
+pub(crate) fn encode_place(place: Place) -> String {
+    let (time, id, seq) = place;
     encode_cursor(
         0,
         &[&time.0.to_be_bytes()[..], &id.0, &seq.to_be_bytes()].concat(),

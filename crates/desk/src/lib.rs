@@ -7,6 +7,7 @@ pub mod entry;
 pub mod inbox;
 mod index;
 mod polls;
+mod scans;
 pub mod search;
 pub mod search_index;
 mod service;

@@ -11,7 +11,7 @@ use eunoe_chat::messaging::ChatService;
 use eunoe_chat::storage::cache::ConversationCache;
 
 use crate::polls::Polls;
-use crate::search::SuspendedScans;
+use crate::scans::SuspendedScans;
 use crate::search_index::Indexer;
 
 /// The calls of a support desk: inbox, assignment, labels, read markers and search.

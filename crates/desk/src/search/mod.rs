@@ -8,7 +8,7 @@ mod open;
 mod scan;
 mod suspended;
 
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 
 use eunoe_chat::call::caller::{Caller, Reader};
 use eunoe_chat::cipher::decrypt::MessageView;
@@ -17,7 +17,7 @@ use eunoe_chat::messaging::page_size::RESPONSE_BYTES_MAX;
 use eunoe_chat::storage::naming::ConversationName;
 use eunoe_chat::wire::{bounded, optional_time, page_size};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::data::{MessageAt, MessageRef, Page, Viewer};
+use eunoe_core::data::{MessageAt, MessageRef, Page, Place};
 use eunoe_keyring::as_scan;
 use eunoe_proto::desk::SearchMessagesRequest;
 use eunoe_types::words::Words;
@@ -25,11 +25,9 @@ use eunoe_types::{ConversationId, Kid, Seq, TenantId, TimeMs, limits};
 use zeroize::Zeroizing;
 
 use super::DeskService;
-use super::activities::{Activities, Blocks};
-use super::inbox::{PAGE_MAX, Place, decode_place, encode_place};
+use super::inbox::{PAGE_MAX, decode_place, encode_place};
+use crate::scans::Progress;
 use crate::search_index::texts::texts;
-
-pub(crate) use suspended::SuspendedScans;
 
 /// The work after which a page ends. A message costs 1.
 const BUDGET: usize = 100_000;
@@ -62,20 +60,6 @@ pub struct SearchPage {
     pub next_token: String,
     /// The time at which the next page continues.
     pub reached: Option<TimeMs>,
-}
-
-/// How far a scan has come. Places have the sequence numbers that the reader sees.
-#[derive(Default)]
-struct Progress {
-    /// The conversations that have no cursor yet, if the search covers the activity index.
-    unopened: Option<Activities>,
-    /// Each with the reader's place in it, if it has one.
-    opened: HashMap<ConversationId, Option<Viewer>>,
-    /// Those of them of which the search index has excluded blocks.
-    blocks: BTreeMap<ConversationId, Blocks>,
-    cursors: BinaryHeap<Place>,
-    /// The places of the matches that are too old for this page.
-    later: BTreeSet<Place>,
 }
 
 /// What a search of the activity index has in addition.

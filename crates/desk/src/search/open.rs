@@ -10,9 +10,10 @@ use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{ChangesAfter, ConversationIdsOf, SearchStart, Viewer};
 use eunoe_types::{ConversationId, ErrorCode, Kid, limits};
 
-use super::{AHEAD, Progress, ROUND_TRIP_COST, Search, Wide};
+use super::{AHEAD, ROUND_TRIP_COST, Search, Wide};
 use crate::activities::Activities;
 use crate::index;
+use crate::scans::Progress;
 use crate::search_index::{Question, Sought};
 
 /// Maximum conversations that get a cursor in one call.

@@ -1,12 +1,11 @@
 //! Scans the messages at the newest cursors.
 
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::data::{Activity, OlderMessages, ReadLimit};
+use eunoe_core::data::{Activity, OlderMessages, Place, ReadLimit};
 use eunoe_search::BLOCK_MESSAGES;
 use eunoe_types::{ConversationId, Seq};
 
 use super::{AHEAD, ROUND_TRIP_COST, Search};
-use crate::inbox::Place;
 use crate::search_index::texts::texts;
 
 /// The cost of giving a conversation its cursor.

@@ -3,49 +3,20 @@
 //!
 //! No query is kept. A scan is found by a keyed hash of its next request, under a key that ends with the epoch.
 
-use std::collections::{BTreeSet, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::collections::BTreeSet;
 
 use eunoe_chat::call::caller::Reader;
+use eunoe_core::data::Place;
 use eunoe_types::Encoder;
-use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-use super::{Progress, Search, Wide};
-use crate::inbox::Place;
-
-/// How long a scan can be continued. What changes meanwhile is scanned again.
-const KEPT: Duration = Duration::from_secs(30);
-/// Maximum scans.
-const SCANS_MAX: usize = 64;
-/// Maximum cursors, matches and listed conversations of all scans. Each takes less than 100 bytes.
-const ITEMS_MAX: usize = 262_144;
-
-struct Suspended {
-    digest: [u8; 32],
-    until: Instant,
-    items: usize,
-    /// The number of each group's last change before the previous page.
-    changes: Vec<u64>,
-    progress: Progress,
-}
-
-/// The suspended scans of a node, the newest last.
-#[derive(Default)]
-pub(crate) struct SuspendedScans(Mutex<VecDeque<Suspended>>);
-
-impl SuspendedScans {
-    fn lock(&self) -> MutexGuard<'_, VecDeque<Suspended>> {
-        let mut scans = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        scans.retain(|it| it.until > Instant::now());
-        scans
-    }
-}
+use super::{Search, Wide};
+use crate::scans::Progress;
 
 impl Search<'_> {
     /// Identifies the page of this search that starts before a place.
-    fn digest(&self, wide: &Wide, (time, id, seq): Place) -> Option<[u8; 32]> {
+    fn digest(&self, wide: &Wide, place: Place) -> Option<[u8; 32]> {
+        let (time, id, seq) = place;
         let request = self.request;
         let mut e = Encoder::with_capacity(2_048);
         e.u8(u8::from(self.reader == Reader::Tenant))
@@ -64,11 +35,7 @@ impl Search<'_> {
     /// Continues the scan of the previous page if this node has it, and returns the numbers of the changes before that.
     pub(super) fn resume(&mut self, wide: &Wide) -> Option<Vec<u64>> {
         let digest = self.digest(wide, self.range.1)?;
-        let mut scans = self.desk.suspended.lock();
-        let at = scans.iter().position(|it| it.digest == digest)?;
-        let Suspended {
-            changes, progress, ..
-        } = scans.remove(at)?;
+        let (changes, progress) = self.desk.suspended.take(&digest)?;
         let question = self.question(wide.tenant);
         let unopened = progress.unopened.map(|it| it.narrowed(Some(&question)));
         self.progress = Progress { unopened, ..progress };
@@ -89,18 +56,6 @@ impl Search<'_> {
         progress.opened.retain(|id, _| unfinished.contains(id));
         progress.opened.shrink_to_fit();
         progress.blocks.retain(|id, _| unfinished.contains(id));
-        let listed = progress.unopened.iter().flat_map(|it| it.ahead()).count();
-        let items = listed + progress.cursors.len() + progress.later.len();
-        let mut scans = self.desk.suspended.lock();
-        scans.extend((items <= ITEMS_MAX).then(|| Suspended {
-            digest,
-            until: Instant::now() + KEPT,
-            items,
-            changes: wide.changes,
-            progress,
-        }));
-        while scans.len() > SCANS_MAX || scans.iter().map(|it| it.items).sum::<usize>() > ITEMS_MAX {
-            scans.pop_front();
-        }
+        self.desk.suspended.keep(digest, wide.changes, progress);
     }
 }
