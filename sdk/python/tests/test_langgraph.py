@@ -223,6 +223,33 @@ def test_a_turn_reads_no_more_as_its_thread_grows(client, monkeypatch, turns, ha
     assert sizes[19] > 3_000 and sizes[-1] <= 1.5 * sizes[19]
 
 
+def test_writes_that_follow_the_last_checkpoint_cost_no_second_page(client, monkeypatch):
+    late = []
+
+    class Saver(EunoeSaver):
+        def put_writes(self, config, writes, task_id, task_path=""):
+            if any("answer" in str(value) for _, value in writes):
+                late.append((config, writes, task_id, task_path))
+            else:
+                super().put_writes(config, writes, task_id, task_path)
+
+    saver = Saver(client, purpose="support")
+    graph(saver, keep_ten).invoke({"messages": [f"question {number}" for number in range(13)]}, CONFIG)
+    EunoeSaver.put_writes(saver, *late.pop())
+    kinds = [_threads.content_type_of(it) for it in stored(client)[-4:]]
+    assert "writes" in kinds[-1] and not any("checkpoint" in it for it in kinds)
+
+    pages, messages = [], _threads.Threads.messages
+
+    def counted(self, conversation, **options):
+        pages.append(options["page_size"])
+        return messages(self, conversation, **options)
+
+    monkeypatch.setattr(_threads.Threads, "messages", counted)
+    assert len(EunoeSaver(client, purpose="support").get_tuple(CONFIG).checkpoint["channel_values"]["messages"]) == 10
+    assert len(pages) == 1
+
+
 def test_pruning_keeps_the_state_and_the_interrupt_and_redacts_the_rest(client, saver):
     def ask(_):
         return {"messages": [HumanMessage(interrupt("which?"))]}

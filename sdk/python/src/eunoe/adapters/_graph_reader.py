@@ -17,8 +17,10 @@ from ._graph_places import Claim, Known, Place, text_key
 from ._graph_values import GONE, Codec, Ext, Opaque, accepted, pack, unpack
 from ._threads import OK, Threads, content_type_of
 
-# A finished turn ends with its checkpoint, and an interrupted one with a few writes.
-_FIRST_PAGE, _PAGE_MAX = 4, 1_000
+# A few records can follow a turn's last checkpoint: those of an interrupt, or the last task's writes and their
+# messages, which LangGraph stores from another thread.
+_FIRST_PAGE = 8
+_PAGE_MAX = 1_000
 
 
 @dataclass(repr=False)
