@@ -29,9 +29,9 @@ jobs:
           - make compat
           - scripts/tools/deny.sh advisories
         include:
-          # The rust-version of Cargo.toml.
+          # The rust-version of the crates that others depend on.
           - rust: "1.88"
-            command: make build
+            command: cargo check --locked -p eunoe-client -p eunoe-evidence -p eunoe-proto
     runs-on: ${{ vars.EUNOE_RUNNER || 'ubuntu-24.04' }}
     timeout-minutes: 360
     container:

@@ -213,9 +213,9 @@ pub fn client_identity(role: Role, tenant: Option<&str>, recipient: Option<&str>
     Ok(format!("tenant/{}/role/{role}{suffix}", tenant.unwrap_or("*")))
 }
 
-/// Generates a private key.
+/// Generates a private key. It names the curve, because the library's default differs between its releases.
 pub fn generate_key() -> Result<KeyPair, Failure> {
-    KeyPair::generate().map_err(certificate_error)
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(certificate_error)
 }
 
 /// Generates a private key, and writes it to a file that only its owner can read.
@@ -267,4 +267,17 @@ fn params(common_name: &str, validity: Validity) -> Result<CertificateParams, Fa
 #[expect(clippy::needless_pass_by_value, reason = "map_err passes the error by value")]
 fn certificate_error(error: rcgen::Error) -> Failure {
     Failure::io("create certificates", &error)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_are_on_the_curve_p256() {
+        assert_eq!(
+            generate_key().unwrap().algorithm(),
+            &rcgen::PKCS_ECDSA_P256_SHA256
+        );
+    }
 }

@@ -98,8 +98,7 @@ impl RaftConfig {
             install_snapshot_timeout: millis(self.snapshot_timeout),
             // A returning node must not raise the term and depose a healthy leader.
             enable_pre_vote: Some(true),
-            // State has no write-ahead log, so a restarted leader may be behind the replies it sent earlier.
-            // It must win an election, and thereby learn the commit index, before it leads.
+            // A restarted leader would campaign without a pre-vote, and could depose its successor.
             enable_leader_restore: Some(false),
             // A reverted log has lost acknowledged entries. The node must be replaced under a new id.
             allow_log_reversion: Some(false),
@@ -117,7 +116,7 @@ impl RaftConfig {
             // The leader's replies and reads wait for the slowest part of a batch, so keep batches moderate.
             max_append_entries: Some(1_024),
             // Backoff for an unreachable peer: short at first, then longer.
-            backoff: "50ms 100ms 200ms ..1s".to_owned(),
+            backoff: Some("50ms 100ms 200ms ..1s".to_owned()),
             // A round sends its frames as soon as its entries are in the log.
             broadcast_submitted_on_append: Some(true),
             ..openraft::Config::default()

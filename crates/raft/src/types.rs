@@ -1,6 +1,7 @@
 //! The types that openraft is instantiated with. All are private to this crate.
 
-use std::fmt;
+use std::sync::Arc;
+use std::{fmt, io};
 
 use bytes::Bytes;
 use eunoe_types::{LogPosition, NodeId};
@@ -57,6 +58,8 @@ impl openraft::RaftTypeConfig for TypeConfig {
     type Term = u64;
     type LeaderId = LeaderId;
     type Vote = Vote;
+    type Membership = Membership;
+    type MembershipEdit = MembershipEdit;
     type Payload = Payload;
     type Entry = Entry;
     type AsyncRuntime = Runtime;
@@ -74,10 +77,11 @@ impl openraft::RaftTypeConfig for TypeConfig {
 pub(crate) type LeaderId = leader_id_adv::LeaderId<u64, u64>;
 pub(crate) type Vote = openraft::Vote<LeaderId>;
 pub(crate) type LogId = openraft::LogId<LeaderId>;
-pub(crate) type Payload = EntryPayload<Command, u64, Node>;
+pub(crate) type Payload = EntryPayload<Command, Membership>;
 pub(crate) type Membership = openraft::Membership<u64, Node>;
-pub(crate) type StoredMembership = openraft::StoredMembership<LeaderId, u64, Node>;
-pub(crate) type SnapshotMeta = openraft::SnapshotMeta<LeaderId, u64, Node>;
+pub(crate) type MembershipEdit = openraft::ChangeMembers<u64, Node>;
+pub(crate) type StoredMembership = openraft::StoredMembership<LeaderId, Membership>;
+pub(crate) type SnapshotMeta = openraft::SnapshotMeta<LeaderId, Membership>;
 pub(crate) type Metrics = openraft::RaftMetrics<TypeConfig>;
 
 /// A log entry.
@@ -88,9 +92,30 @@ pub(crate) struct Entry {
     /// The bytes it was decoded from. A follower stores the bytes it received, and a leader sends the bytes
     /// it stored.
     pub(crate) encoded: Option<Bytes>,
+    /// Set if the command was dropped to save memory.
+    pub(crate) reload: Option<Reload>,
 }
 
+/// Reads an entry from the log again.
+pub(crate) type Reload = Arc<dyn Fn() -> Result<Entry, io::Error> + Send + Sync>;
+
 impl Entry {
+    /// Drops the command until [`Self::loaded`] is called.
+    pub(crate) fn unloaded(self, reload: Reload) -> Self {
+        Self {
+            reload: Some(reload),
+            ..Self::new(self.log_id, EntryPayload::Normal(Command(Bytes::new())))
+        }
+    }
+
+    /// Returns the entry with its command.
+    pub(crate) fn loaded(self) -> Result<Self, io::Error> {
+        match &self.reload {
+            Some(reload) => reload(),
+            None => Ok(self),
+        }
+    }
+
     /// Size of the entry's command in bytes.
     pub(crate) fn command_bytes(&self) -> usize {
         match &self.payload {
@@ -109,16 +134,12 @@ impl RaftEntry for Entry {
             log_id,
             payload,
             encoded: None,
+            reload: None,
         }
     }
 
     fn log_id_parts(&self) -> (&LeaderId, u64) {
         (&self.log_id.leader_id, self.log_id.index)
-    }
-
-    fn set_log_id(&mut self, new: LogId) {
-        self.log_id = new;
-        self.encoded = None;
     }
 
     fn get_membership(&self) -> Option<Membership> {

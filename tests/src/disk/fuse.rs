@@ -3,14 +3,15 @@
 
 use std::ffi::OsStr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use fuser::{
-    BsdFileFlags, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo,
-    LockOwner, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
-    ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
+    Errno, FallocateFlags, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo,
+    LockOwner, Mode, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory,
+    ReplyEmpty, ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, SecurityContext, SetAttr,
+    WriteFlags,
 };
-use rustix::fs::{FallocateFlags, OFlags};
+use rustix::fs::OFlags;
 
 use super::file::File;
 use super::model::{Content, Dir, Inode, Model};
@@ -139,25 +140,16 @@ impl Filesystem for FuseDisk {
         &self,
         _req: &Request,
         ino: INodeNo,
-        mode: Option<u32>,
-        _uid: Option<u32>,
-        _gid: Option<u32>,
-        size: Option<u64>,
-        _atime: Option<TimeOrNow>,
-        _mtime: Option<TimeOrNow>,
-        _ctime: Option<SystemTime>,
+        changes: SetAttr,
         _fh: Option<FileHandle>,
-        _crtime: Option<SystemTime>,
-        _chgtime: Option<SystemTime>,
-        _bkuptime: Option<SystemTime>,
-        _flags: Option<BsdFileFlags>,
+        _kill_suid_gid: bool,
         reply: ReplyAttr,
     ) {
         self.change(move |model| {
-            let changed = size.map_or(Ok(()), |size| model.set_len(ino.0, size));
+            let changed = changes.size.map_or(Ok(()), |size| model.set_len(ino.0, size));
             let changed = changed.and_then(|()| {
                 let inode = model.inode_mut(ino.0)?;
-                inode.mode = mode.unwrap_or(inode.mode);
+                inode.mode = changes.mode.map_or(inode.mode, |mode| mode.bits().into());
                 Ok(())
             });
             match changed {
@@ -167,10 +159,25 @@ impl Filesystem for FuseDisk {
         });
     }
 
-    fn mkdir(&self, _req: &Request, parent: INodeNo, name: &OsStr, mode: u32, umask: u32, reply: ReplyEntry) {
+    fn mkdir(
+        &self,
+        _req: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        mode: Mode,
+        umask: Mode,
+        _owner: Owner,
+        _security_contexts: &[SecurityContext<'_>],
+        reply: ReplyEntry,
+    ) {
         let name = name.to_owned();
         self.change(move |model| {
-            let created = model.create(parent.0, &name, Content::Dir(Dir::default()), mode & !umask);
+            let created = model.create(
+                parent.0,
+                &name,
+                Content::Dir(Dir::default()),
+                (mode & !umask).bits().into(),
+            );
             reply_entry(model, reply, created);
         });
     }
@@ -180,14 +187,22 @@ impl Filesystem for FuseDisk {
         _req: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        umask: u32,
-        _flags: i32,
+        mode: Mode,
+        umask: Mode,
+        _flags: OpenFlags,
+        _kill_suid_gid: bool,
+        _owner: Owner,
+        _security_contexts: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
         let name = name.to_owned();
         self.change(move |model| {
-            let created = model.create(parent.0, &name, Content::File(File::default()), mode & !umask);
+            let created = model.create(
+                parent.0,
+                &name,
+                Content::File(File::default()),
+                (mode & !umask).bits().into(),
+            );
             let opened = created.and_then(|number| {
                 model.open(number)?;
                 Ok((number, model.inode(number)?))
@@ -223,6 +238,7 @@ impl Filesystem for FuseDisk {
         newparent: INodeNo,
         newname: &OsStr,
         flags: RenameFlags,
+        _owner: Option<Owner>,
         reply: ReplyEmpty,
     ) {
         let name = name.to_owned();
@@ -248,7 +264,7 @@ impl Filesystem for FuseDisk {
         });
     }
 
-    fn open(&self, _req: &Request, ino: INodeNo, _flags: OpenFlags, reply: ReplyOpen) {
+    fn open(&self, _req: &Request, ino: INodeNo, _flags: OpenFlags, _kill_suid_gid: bool, reply: ReplyOpen) {
         match self.lock().model.open(ino.0) {
             Ok(()) => reply.opened(FileHandle(0), FopenFlags::FOPEN_DIRECT_IO),
             Err(error) => reply.error(errno(error)),
@@ -332,13 +348,12 @@ impl Filesystem for FuseDisk {
         _fh: FileHandle,
         offset: u64,
         length: u64,
-        mode: i32,
+        flags: FallocateFlags,
         reply: ReplyEmpty,
     ) {
-        let flags = FallocateFlags::from_bits_retain(mode.cast_unsigned());
         match flags {
             // Space allocated beyond the end of the file is not counted.
-            FallocateFlags::KEEP_SIZE => reply.ok(),
+            FallocateFlags::FALLOC_FL_KEEP_SIZE => reply.ok(),
             flags if flags.is_empty() => {
                 self.change(move |model| reply_empty(reply, model.allocate(ino.0, offset + length)));
             }

@@ -171,7 +171,7 @@ fn inexact_pin_is_detected() {
 #[test]
 fn metadata_is_read_as_cargo_writes_it() {
     let text = r#"{"packages":[{"name":"eunoe-core","version":"0.1.0","dependencies":
-        [{"name":"openraft","req":"=0.10.0-alpha.37","kind":null,"optional":false}]}],"version":1}"#;
+        [{"name":"openraft","req":"=0.10.2","kind":null,"optional":false}]}],"version":1}"#;
     let metadata: Metadata = serde_json::from_str(text).expect("valid metadata");
     assert_eq!(
         violations(&metadata.packages),

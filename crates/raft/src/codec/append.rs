@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use eunoe_types::{DecodeError, Decoder};
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 
 use super::ids::{get_log_id, get_vote, put_log_id, put_vote};
 use super::{decode_entry, decode_exact, encode_entry, get_option, put_option, version, versioned};
-use crate::types::TypeConfig;
+use crate::types::{LogId, TypeConfig};
 
 /// Maximum entries in one request. The sender's limits are far lower (`RaftConfig`, bytes per read).
 pub(crate) const ENTRIES_MAX: usize = 4_096;
@@ -57,23 +57,29 @@ pub(crate) fn decode_append(bytes: &Bytes) -> Result<AppendEntriesRequest<TypeCo
     })
 }
 
+/// The refusal of a follower that lacks `log_id`. The encoding has no hint about the rest of its log, so the leader
+/// searches for the last common entry.
+pub(crate) fn conflict(log_id: LogId) -> AppendError<TypeConfig> {
+    AppendError::Conflict { log_id, hint: None }
+}
+
 /// Encodes the response to an append request.
-pub(crate) fn encode_append_result(result: &StreamAppendResult<TypeConfig>) -> Bytes {
+pub(crate) fn encode_append_result(result: &AppendResult<TypeConfig>) -> Bytes {
     let mut encoder = versioned(24);
     match result {
         Ok(matched) => put_option(encoder.u8(MATCHED), matched.as_ref(), put_log_id),
-        Err(StreamAppendError::Conflict(id)) => put_log_id(encoder.u8(CONFLICT), id),
-        Err(StreamAppendError::HigherVote(vote)) => put_vote(encoder.u8(HIGHER_VOTE), vote),
+        Err(AppendError::Conflict { log_id, hint: _ }) => put_log_id(encoder.u8(CONFLICT), log_id),
+        Err(AppendError::HigherVote(vote)) => put_vote(encoder.u8(HIGHER_VOTE), vote),
     }
     encoder.finish().into()
 }
 
 /// Decodes the output of [`encode_append_result`].
-pub(crate) fn decode_append_result(bytes: &[u8]) -> Result<StreamAppendResult<TypeConfig>, DecodeError> {
+pub(crate) fn decode_append_result(bytes: &[u8]) -> Result<AppendResult<TypeConfig>, DecodeError> {
     decode_exact(bytes, |decoder| match decoder.u8()? {
         MATCHED => Ok(Ok(get_option(decoder, get_log_id)?)),
-        CONFLICT => Ok(Err(StreamAppendError::Conflict(get_log_id(decoder)?))),
-        HIGHER_VOTE => Ok(Err(StreamAppendError::HigherVote(get_vote(decoder)?))),
+        CONFLICT => Ok(Err(conflict(get_log_id(decoder)?))),
+        HIGHER_VOTE => Ok(Err(AppendError::HigherVote(get_vote(decoder)?))),
         other => Err(DecodeError::UnknownTag(other)),
     })
 }

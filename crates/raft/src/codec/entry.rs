@@ -59,6 +59,7 @@ pub(crate) fn decode_entry(bytes: &Bytes) -> Result<Entry, DecodeError> {
         log_id,
         payload,
         encoded: Some(bytes.clone()),
+        reload: None,
     })
 }
 

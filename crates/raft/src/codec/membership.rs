@@ -52,7 +52,11 @@ fn get_config(decoder: &mut Decoder<'_>) -> Result<BTreeSet<u64>, DecodeError> {
         ascending(config.last().copied(), id)?;
         config.insert(id);
     }
-    Ok(config)
+    // No majority of it could ever be formed.
+    match config.is_empty() {
+        true => Err(DecodeError::Range),
+        false => Ok(config),
+    }
 }
 
 fn get_node(decoder: &mut Decoder<'_>) -> Result<Node, DecodeError> {

@@ -8,7 +8,7 @@ use openraft::raft::{
 
 use super::ids::{get_log_id, get_vote, put_log_id, put_vote};
 use super::{decode_exact, get_option, put_option, versioned};
-use crate::types::TypeConfig;
+use crate::types::{TypeConfig, Vote};
 
 const ACCEPTED: u8 = 0;
 const VOTE_CHANGED: u8 = 1;
@@ -19,18 +19,29 @@ pub(crate) fn encode_vote_request(request: &VoteRequest<TypeConfig>) -> Bytes {
     let mut encoder = versioned(32);
     put_vote(&mut encoder, &request.vote);
     put_option(&mut encoder, request.last_log_id.as_ref(), put_log_id);
-    encoder.u8(u8::from(request.leadership_transfer));
+    encoder.u8(u8::from(request.leadership_transfer_from.is_some()));
     encoder.finish().into()
 }
 
 /// Decodes the output of [`encode_vote_request`].
+///
+/// The encoding says whether a leader has asked the candidate to take over, but not which leader. The candidate's own
+/// vote stands in for that leader's until [`name_transferring_leader`] replaces it.
 pub(crate) fn decode_vote_request(bytes: &[u8]) -> Result<VoteRequest<TypeConfig>, DecodeError> {
     decode_exact(bytes, |decoder| {
         let vote = get_vote(decoder)?;
         let mut request = VoteRequest::new(vote, get_option(decoder, get_log_id)?);
-        request.leadership_transfer = decoder.flag()?;
+        request.leadership_transfer_from = decoder.flag()?.then_some(vote);
         Ok(request)
     })
+}
+
+/// Completes a decoded request on the node whose vote is `own`. A successor campaigns in the term after its leader's,
+/// so the transfer overrides the lease of the leader that this node follows in that term, and of no other.
+pub(crate) fn name_transferring_leader(request: &mut VoteRequest<TypeConfig>, own: Vote) {
+    let is_transfer = request.leadership_transfer_from.is_some();
+    let is_next_term = own.leader_id.term.checked_add(1) == Some(request.vote.leader_id.term);
+    request.leadership_transfer_from = (is_transfer && is_next_term && own.committed).then_some(own);
 }
 
 /// Encodes a vote or pre-vote response.

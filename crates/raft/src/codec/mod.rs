@@ -20,7 +20,7 @@ mod tests;
 use eunoe_types::{DecodeError, Decoder, Encoder};
 
 pub(crate) use append::{
-    ENTRIES_MAX, decode_append, decode_append_result, encode_append, encode_append_result,
+    ENTRIES_MAX, conflict, decode_append, decode_append_result, encode_append, encode_append_result,
 };
 pub(crate) use applied::{RECOVERY_STEP, decode_applied, encode_applied, first_applied};
 pub use applied::{applied_end, applied_position, applied_voters, recovered_applied, single_member_applied};
@@ -32,7 +32,7 @@ pub(crate) use frame::{
 pub(crate) use ids::{decode_log_id, decode_stored_vote, encode_log_id, encode_stored_vote};
 pub(crate) use messages::{
     decode_transfer, decode_transfer_result, decode_vote_request, decode_vote_response, encode_transfer,
-    encode_transfer_result, encode_vote_request, encode_vote_response,
+    encode_transfer_result, encode_vote_request, encode_vote_response, name_transferring_leader,
 };
 pub(crate) use snapshot::{
     SnapshotChunk, SnapshotHeader, decode_chunk, decode_header, decode_snapshot_result, encode_header,

@@ -7,8 +7,7 @@ use eunoe_store::snapshot::Chunk;
 use openraft::EntryPayload;
 use openraft::entry::RaftEntry;
 use openraft::raft::{
-    AppendEntriesRequest, StreamAppendError, TransferLeaderError, TransferLeaderRequest, VoteRequest,
-    VoteResponse,
+    AppendEntriesRequest, AppendError, TransferLeaderError, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use openraft::vote::RaftLeaderId;
 use proptest::prelude::*;
@@ -189,12 +188,12 @@ fn append_forms() -> Vec<Golden> {
         ),
         (
             "append result",
-            encode_append_result(&Err(StreamAppendError::Conflict(id(300)))),
+            encode_append_result(&Err(conflict(id(300)))),
             "01 01 0502ac02".into(),
         ),
         (
             "append result",
-            encode_append_result(&Err(StreamAppendError::HigherVote(vote(false)))),
+            encode_append_result(&Err(AppendError::HigherVote(vote(false)))),
             "01 02 050200".into(),
         ),
     ]
@@ -202,7 +201,7 @@ fn append_forms() -> Vec<Golden> {
 
 fn call_forms() -> Vec<Golden> {
     let mut transferred = VoteRequest::new(vote(false), Some(id(300)));
-    transferred.leadership_transfer = true;
+    transferred.leadership_transfer_from = Some(Vote::new_committed(4, 1));
     vec![
         (
             "vote request",
@@ -324,6 +323,29 @@ fn entries_of_a_request_must_be_consecutive() {
         decode_append(&encode_append(&request)).expect_err("the entries have a gap"),
         DecodeError::Range
     );
+}
+
+#[test]
+fn an_empty_set_of_voters_is_refused() {
+    // A membership entry with one set of no voters, and no nodes.
+    let entry = Bytes::from_static(b"\x01\x02\x05\x02\x07\x01\x00\x00");
+    assert_eq!(decode_entry(&entry).err(), Some(DecodeError::Range));
+}
+
+#[test]
+fn a_transfer_overrides_only_the_lease_of_the_leader_of_the_term_before() {
+    let named = |is_transfer: bool, own: Vote| {
+        let mut request = VoteRequest::new(Vote::new(5, 2), None);
+        request.leadership_transfer_from = is_transfer.then_some(Vote::new_committed(4, 1));
+        let mut received = decode_vote_request(&encode_vote_request(&request)).unwrap();
+        name_transferring_leader(&mut received, own);
+        received.leadership_transfer_from
+    };
+    let leader = Vote::new_committed(4, 1);
+    assert_eq!(named(true, leader), Some(leader));
+    assert_eq!(named(false, leader), None);
+    assert_eq!(named(true, Vote::new_committed(5, 1)), None, "a later leader");
+    assert_eq!(named(true, Vote::new(4, 1)), None, "a candidate");
 }
 
 #[test]

@@ -1,4 +1,5 @@
-//! Completes a change of voters that was interrupted between its two log entries.
+//! Completes a change of voters that was interrupted between its two log entries. A swap among an odd number of
+//! voters has two entries, and so has every change of voters that a leader of release 0.3.0 or earlier started.
 //!
 //! The group then needs majorities of both its old and its new voters. The second entry leaves only the new
 //! ones, so it needs no node that the group does not need already.

@@ -1,11 +1,13 @@
 //! Converts openraft's metrics into the leadership state that upper layers watch.
 
 use eunoe_types::{GroupId, NodeId};
+use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
+use openraft::metrics::RaftServerMetrics;
 
 use super::{Leadership, Members};
 use crate::state::machine::GroupRaft;
-use crate::types::{StoredMembership, TypeConfig};
+use crate::types::{LogId, StoredMembership, TypeConfig, Vote};
 use crate::watch;
 
 /// The failure of a group. This node is faulted and must shut down.
@@ -24,14 +26,17 @@ pub(crate) async fn watch_leadership(
     tx: watch::Sender<Leadership>,
 ) -> Option<GroupFailure> {
     let mut metrics = raft.server_metrics();
+    let mut last_source = None;
     loop {
         // Keep the borrow in its own statement: openraft's core blocks while it is held.
-        let now = leadership(&metrics.borrow_watched());
-        tx.send_if_modified(|old| {
-            let changed = *old != now;
-            *old = now;
-            changed
-        });
+        let changed = changed_leadership(&metrics.borrow_watched(), &mut last_source);
+        if let Some(now) = changed {
+            tx.send_if_modified(|old| {
+                let changed = *old != now;
+                *old = now;
+                changed
+            });
+        }
         if metrics.changed().await.is_err() {
             break;
         }
@@ -50,7 +55,32 @@ fn failure(group: GroupId, raft: &GroupRaft) -> Option<GroupFailure> {
     }
 }
 
-pub(super) fn leadership(metrics: &openraft::metrics::RaftServerMetrics<TypeConfig>) -> Leadership {
+/// What a [`Leadership`] is derived from.
+#[derive(PartialEq)]
+struct Source {
+    vote: Vote,
+    state: ServerState,
+    leader: Option<u64>,
+    membership: Option<LogId>,
+}
+
+/// Returns the leadership unless it is the same as last time. A follower's metrics change with every message from
+/// the leader, and copying the members each time would be wasteful.
+fn changed_leadership(
+    metrics: &RaftServerMetrics<TypeConfig>,
+    last: &mut Option<Source>,
+) -> Option<Leadership> {
+    let source = Some(Source {
+        vote: metrics.vote,
+        state: metrics.state,
+        leader: metrics.current_leader,
+        membership: *metrics.membership_config.log_id(),
+    });
+    let before = std::mem::replace(last, source);
+    (before != *last).then(|| leadership(metrics))
+}
+
+fn leadership(metrics: &RaftServerMetrics<TypeConfig>) -> Leadership {
     Leadership {
         term: metrics.vote.leader_id.term,
         leader: metrics.current_leader.map(NodeId),

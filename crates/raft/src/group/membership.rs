@@ -9,13 +9,13 @@ use eunoe_types::limits::VOTERS_MAX;
 use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, InitializeError, RaftError};
+use openraft::raft::Precondition;
 
 use super::read_index::current_vote;
 use super::{GroupHandle, Removal};
-use crate::types::{LeaderId, Metrics, TypeConfig, leader};
+use crate::types::{LeaderId, MembershipEdit, Metrics, TypeConfig, leader};
 use crate::{MembershipError, Node};
 
-type Changes = ChangeMembers<u64, Node>;
 /// Held for the duration of a membership change.
 type ChangeGuard = tokio::sync::OwnedMutexGuard<()>;
 
@@ -31,6 +31,7 @@ impl GroupHandle {
             .map_err(|error| match error {
                 RaftError::APIError(InitializeError::NotAllowed(_)) => MembershipError::Initialized,
                 RaftError::APIError(InitializeError::NotInMembers(_)) => MembershipError::NotMember,
+                RaftError::APIError(InitializeError::InvalidMembership(_)) => MembershipError::Voters(0),
                 RaftError::Fatal(_) => MembershipError::Stopped,
             })
     }
@@ -83,9 +84,7 @@ impl GroupHandle {
         let guard = self.lock_membership()?;
         self.check_responsive(new).await?;
         let members = self.leadership().members;
-        if members.is_changing() {
-            return Err(MembershipError::InProgress);
-        } else if !members.is_voter(old) {
+        if !members.is_voter(old) {
             return Err(MembershipError::NotVoter(old));
         } else if members.is_voter(new) {
             return Err(MembershipError::NotLearner(new));
@@ -201,7 +200,7 @@ impl GroupHandle {
             .unwrap_or(Err(MembershipError::Timeout(timeout)))
     }
 
-    async fn change(&self, changes: Changes) -> Result<(), MembershipError> {
+    async fn change(&self, changes: MembershipEdit) -> Result<(), MembershipError> {
         let guard = self.lock_membership()?;
         self.run_change(changes, guard).await
     }
@@ -214,22 +213,45 @@ impl GroupHandle {
 
     /// Allows one change at a time, so that checks on the voters still hold when the change is made.
     fn lock_membership(&self) -> Result<ChangeGuard, MembershipError> {
-        // Another change would also end an interrupted swap, and drop the former voter.
-        if self.leadership().members.is_swapping() {
+        if self.leadership().members.is_changing() {
             return Err(MembershipError::InProgress);
         }
         let guard = Arc::clone(&self.inner.change_lock).try_lock_owned();
         guard.map_err(|_| MembershipError::InProgress)
     }
 
-    /// Runs a change to completion even if the caller is cancelled. A voter change takes two entries, and
+    /// Returns the condition under which a change may start: that the membership is still the current one, which is
+    /// not joint. From a joint one openraft could go to three sets of voters, which no release can decode.
+    async fn starting_point(&self) -> Result<Precondition<TypeConfig>, MembershipError> {
+        let raft = &self.inner.raft;
+        // openraft refuses every change until the leader has committed an entry of its own.
+        let is_established = |metrics: &Metrics| {
+            let committed_by = metrics.local_committed.map(|id| id.leader_id);
+            !metrics.state.is_leader() || committed_by == Some(metrics.vote.leader_id)
+        };
+        let wait = raft.wait(Some(self.inner.election_timeout_max));
+        let _established_or_refused = wait.metrics(is_established, "the leader's first commit").await;
+        let current = raft.with_raft_state(|state| Arc::clone(state.membership_state.effective()));
+        let current = current.await.map_err(|_| MembershipError::Stopped)?;
+        match current.get_joint_config().len() > 1 {
+            true => Err(MembershipError::InProgress),
+            false => Ok(Precondition::LastMembershipLogId {
+                last_membership_log_id: *current.log_id(),
+            }),
+        }
+    }
+
+    /// Runs a change to completion even if the caller is cancelled. A swap of voters can take two entries, and
     /// stopping between them would leave the group in joint consensus, needing two majorities for everything.
-    async fn run_change(&self, changes: Changes, guard: ChangeGuard) -> Result<(), MembershipError> {
+    async fn run_change(&self, changes: MembershipEdit, guard: ChangeGuard) -> Result<(), MembershipError> {
+        let starting_point = self.starting_point().await?;
         let raft = self.inner.raft.clone();
         let before = self.membership_index();
         let change = tokio::spawn(async move {
             let keeps_former = matches!(changes, ChangeMembers::ReplaceAllVoters(_));
-            let changed = raft.change_membership(changes, keeps_former).await;
+            let changed = raft
+                .change_membership_if(changes, keeps_former, [starting_point])
+                .await;
             drop(guard);
             changed.map(|response| response.log_id.index)
         });
@@ -276,6 +298,10 @@ fn refused(error: ChangeMembershipError<LeaderId, u64>) -> MembershipError {
         ChangeMembershipError::InProgress(_)
         | ChangeMembershipError::UncommittedLeaderLog(_)
         | ChangeMembershipError::UnsupportedMembershipTransition(_) => MembershipError::InProgress,
+        // Only custom types of membership cause these.
+        ChangeMembershipError::UnprovenReadWriteIntersection(_)
+        | ChangeMembershipError::WriteVoterWithoutReceiveLogs(_)
+        | ChangeMembershipError::UserDefined(_) => MembershipError::Unknown,
         ChangeMembershipError::EmptyMembership(_) => MembershipError::Voters(0),
         ChangeMembershipError::LearnerNotFound(error) => MembershipError::NotLearner(NodeId(error.node_id)),
         ChangeMembershipError::NodeMetadataChanged(_) => MembershipError::NodeChanged,

@@ -25,6 +25,7 @@ pub(crate) use joint::complete_interrupted_changes;
 pub use leadership::GroupFailure;
 pub(crate) use leadership::watch_leadership;
 pub use quorum_check::Removal;
+pub(crate) use read_index::current_vote;
 pub(crate) use senders::Senders;
 pub use status::{GroupStatus, Leadership, Members, Replication};
 pub(crate) use successor::follow_successors;

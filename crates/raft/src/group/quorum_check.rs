@@ -36,6 +36,15 @@ impl Removal {
     }
 }
 
+/// What shows that a member responds.
+#[derive(Clone, Copy, PartialEq)]
+enum Evidence {
+    /// It answers a heartbeat. It does that even while its disk hangs.
+    Heartbeat,
+    /// It also has the leader's entries, or is storing them.
+    Progress,
+}
+
 /// The voters that responded to the leader, including the leader itself.
 struct ResponsiveVoters(BTreeSet<u64>);
 
@@ -61,7 +70,7 @@ impl GroupHandle {
         let after = voter_configs.last().cloned().unwrap_or_default();
         let after: BTreeSet<u64> = after.into_iter().filter(|id| *id != removal.id.0).collect();
         let targets = voter_configs.iter().flatten().copied().collect();
-        let responsive = self.responsive(&targets).await?;
+        let responsive = self.responsive(&targets, Evidence::Progress).await?;
         let Some(remaining) = responsive.failure_tolerance(&after) else {
             return Err(MembershipError::NoMajority);
         };
@@ -76,7 +85,9 @@ impl GroupHandle {
 
     /// Checks that a learner responds. An unresponsive voter would count against every majority.
     pub(super) async fn check_responsive(&self, id: NodeId) -> Result<(), MembershipError> {
-        let responsive = self.responsive(&BTreeSet::from([id.0])).await?;
+        let responsive = self
+            .responsive(&BTreeSet::from([id.0]), Evidence::Heartbeat)
+            .await?;
         if responsive.0.contains(&id.0) {
             Ok(())
         } else {
@@ -91,8 +102,13 @@ impl GroupHandle {
     }
 
     /// Returns which of these members answer a heartbeat sent after this call.
-    async fn responsive(&self, targets: &BTreeSet<u64>) -> Result<ResponsiveVoters, MembershipError> {
+    async fn responsive(
+        &self,
+        targets: &BTreeSet<u64>,
+        evidence: Evidence,
+    ) -> Result<ResponsiveVoters, MembershipError> {
         let started = Instant::now();
+        let before = self.metrics();
         let raft = &self.inner.raft;
         raft.trigger()
             .heartbeat()
@@ -105,7 +121,12 @@ impl GroupHandle {
                 let leader = self.leadership().leader_node();
                 return Err(MembershipError::NotLeader { leader });
             }
-            let responsive = responsive_since(&metrics, started);
+            let mut responsive = responsive_since(&metrics, started);
+            if evidence == Evidence::Progress {
+                responsive
+                    .0
+                    .retain(|id| *id == metrics.id || stores_entries(*id, &before, &metrics));
+            }
             let remaining = RESPONSE_TIMEOUT.saturating_sub(started.elapsed());
             if targets.is_subset(&responsive.0) || remaining.is_zero() {
                 return Ok(responsive);
@@ -125,6 +146,15 @@ fn responsive_since(metrics: &Metrics, started: Instant) -> ResponsiveVoters {
     let others = others.filter(|(_, sent)| sent.as_ref().is_some_and(is_new));
     let all = others.map(|(id, _)| *id).chain([metrics.id]);
     ResponsiveVoters(all.collect())
+}
+
+/// Whether a member now has the entries that the leader had before, or at least more than it had itself.
+fn stores_entries(id: u64, before: &Metrics, now: &Metrics) -> bool {
+    let matched = |metrics: &Metrics| {
+        let last = *metrics.replication.as_ref()?.get(&id)?;
+        last.map(|last| last.index)
+    };
+    matched(now) >= before.last_log_index || matched(now) > matched(before)
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ use crate::state::machine::GroupRaft;
 use crate::types::{LogId, StoredMembership, Vote};
 
 /// Returns this node's current vote, or `None` if it is stopped. The vote in the metrics may be stale.
-pub(super) async fn current_vote(raft: &GroupRaft) -> Option<Vote> {
+pub(crate) async fn current_vote(raft: &GroupRaft) -> Option<Vote> {
     raft.with_raft_state(|state| *state.vote_ref()).await.ok()
 }
 

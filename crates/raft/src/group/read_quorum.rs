@@ -1,9 +1,7 @@
 //! The ReadIndex quorum check (ADR 0015). The leader sends heartbeats to the fewest followers that make a
 //! majority, choosing those that responded first in the last round.
 //!
-//! openraft's own check is not used. It contacts all voters every time, and it treats a response on the
-//! append stream as also answering a later request without entries, so an ack from before a read could
-//! confirm that read.
+//! openraft's own check is not used, because it contacts all voters every time.
 
 use std::sync::Arc;
 use std::time::Duration;

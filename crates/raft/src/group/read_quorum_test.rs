@@ -3,7 +3,7 @@
 
 use std::sync::Mutex;
 
-use openraft::raft::StreamAppendError;
+use openraft::raft::AppendError;
 
 use super::*;
 use crate::codec::encode_append_result;
@@ -34,7 +34,7 @@ impl Leader {
             let (ms, follows) = answers.lock().unwrap()[to.0 as usize - 2];
             let result = match follows {
                 true => Ok(None),
-                false => Err(StreamAppendError::HigherVote(Vote::new(6, 3))),
+                false => Err(AppendError::HigherVote(Vote::new(6, 3))),
             };
             let delay = tokio::time::sleep(Duration::from_millis(ms));
             delay.map(move |()| Ok(encode_append_result(&result))).boxed()

@@ -30,6 +30,8 @@ pub(crate) struct LogStore {
     group: GroupId,
     engine: Arc<dyn LogEngine>,
     meter: Arc<LogMeter>,
+    /// Whether a vote for an elected leader is read as such.
+    restores_lease: bool,
     _usage: UsageToken,
 }
 
@@ -44,7 +46,19 @@ impl LogStore {
             group,
             engine,
             meter: Arc::new(meter),
+            restores_lease: true,
             _usage: usage,
+        }
+    }
+
+    /// Makes the stored vote read as one for a candidate, which is how openraft itself treats a restarted leader's.
+    ///
+    /// For a vote that names an elected leader, openraft starts a new lease. Only lease reads need that, and a
+    /// restarted cluster could not elect a leader until it has expired.
+    pub(crate) fn without_lease(self) -> Self {
+        Self {
+            restores_lease: false,
+            ..self
         }
     }
 

@@ -3,6 +3,7 @@
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
+use std::sync::Arc;
 
 use eunoe_store::LogRecord;
 use eunoe_types::Fault;
@@ -15,6 +16,10 @@ use crate::types::{Entry, TypeConfig, Vote};
 
 /// Maximum bytes of entries per read, and thus per append request. A single entry may be larger.
 const READ_BYTES_MAX: usize = 1024 * 1024;
+
+/// A larger command is not kept in memory while it waits to be applied. openraft reads 1,024 entries ahead, which
+/// could otherwise take 1 GiB for each group of a node that is catching up.
+const READ_AHEAD_COMMAND_BYTES_MAX: usize = 16 * 1024;
 
 impl LogStore {
     /// Clamps the range to the stored entries and returns it as `[from, to)`.
@@ -47,6 +52,18 @@ impl LogStore {
             entries.push(checked(record, index)?);
         }
         Ok(entries)
+    }
+
+    /// Returns what stands for `entry` until it is applied.
+    fn queued(&self, entry: Entry) -> Entry {
+        if entry.command_bytes() <= READ_AHEAD_COMMAND_BYTES_MAX {
+            return entry;
+        }
+        let log = self.clone();
+        let index = entry.log_id.index;
+        entry.unloaded(Arc::new(move || {
+            Ok(log.read_some(index, index + 1)?.swap_remove(0))
+        }))
     }
 
     fn read_all(&self, mut from: u64, to: u64) -> Result<Vec<Entry>, io::Error> {
@@ -88,6 +105,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
         }
     }
 
+    /// Returns entries for the state machine, which calls [`Entry::loaded`].
     async fn entries_stream<RB>(
         &mut self,
         range: RB,
@@ -102,7 +120,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
             let log = log.clone();
             async move {
                 if let Some(entry) = entries.next() {
-                    return Some((Ok(entry), (from, entries)));
+                    return Some((Ok(log.queued(entry)), (from, entries)));
                 }
                 if from >= to {
                     return None;
@@ -111,7 +129,9 @@ impl RaftLogReader<TypeConfig> for LogStore {
                     Ok(read) => {
                         from += read.len() as u64;
                         entries = read.into_iter();
-                        entries.next().map(|entry| (Ok(entry), (from, entries)))
+                        entries
+                            .next()
+                            .map(|entry| (Ok(log.queued(entry)), (from, entries)))
                     }
                     Err(error) => Some((Err(error), (to, entries))),
                 }
@@ -120,10 +140,47 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
-        let vote = self.engine.group(self.group).vote;
-        Ok(vote
-            .map(|vote| decode_stored_vote(&vote))
-            .transpose()
-            .map_err(Fault::from)?)
+        let Some(stored) = self.engine.group(self.group).vote else {
+            return Ok(None);
+        };
+        let vote = decode_stored_vote(&stored).map_err(Fault::from)?;
+        Ok(Some(Vote {
+            committed: vote.committed && self.restores_lease,
+            ..vote
+        }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use eunoe_store::MemLog;
+    use eunoe_types::GroupId;
+    use futures::TryStreamExt as _;
+    use openraft::entry::RaftEntry as _;
+    use openraft::storage::RaftLogStorageExt as _;
+
+    use super::*;
+    use crate::types::{Command, LogId};
+    use crate::usage::usage_token;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_large_command_takes_no_memory_until_it_is_applied() {
+        let sizes = [10, READ_AHEAD_COMMAND_BYTES_MAX + 1, READ_BYTES_MAX / 2];
+        let entries = (0..).zip(sizes).map(|(index, size)| {
+            let id = LogId::new(Vote::new(1, 1).leader_id, index);
+            Entry::new_normal(id, Command(Bytes::from(vec![7; size])))
+        });
+        let mut log = LogStore::new(GroupId(1), Arc::new(MemLog::new()), usage_token().0);
+        log.blocking_append(Vec::from_iter(entries)).await.unwrap();
+        let queued: Vec<Entry> = log.entries_stream(..).await.try_collect().await.unwrap();
+        assert_eq!(
+            Vec::from_iter(queued.iter().map(Entry::command_bytes)),
+            [10, 0, 0]
+        );
+        let loaded = queued
+            .into_iter()
+            .map(|entry| entry.loaded().unwrap().command_bytes());
+        assert_eq!(Vec::from_iter(loaded), sizes);
     }
 }

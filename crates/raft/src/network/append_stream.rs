@@ -2,7 +2,8 @@
 //!
 //! Many requests are in flight concurrently, and the peer responds in order. The stream is abandoned if the
 //! oldest request is not answered in time, so that an unresponsive peer cannot block replication or log purges
-//! indefinitely.
+//! indefinitely. openraft reads the responses to their end even after it has closed the stream, so they must end
+//! without the peer's help.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -11,9 +12,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::stream::{self, BoxStream, Stream, StreamExt};
 use openraft::errors::{NetworkError, RPCError};
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use openraft::{OptionalSend, RPCTypes};
 use tokio::sync::{Semaphore, oneshot};
+use tokio::time::Instant;
 
 use super::Peer;
 use super::in_flight::InFlight;
@@ -23,13 +25,12 @@ use crate::TransportError;
 use crate::codec::{decode_append_result, encode_append};
 use crate::types::{TypeConfig, Vote};
 
-type Results<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>;
+type Results<'s> = BoxStream<'s, Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>>;
 type Answers = BoxStream<'static, Result<Bytes, TransportError>>;
 
 /// Opens the stream and sends `input` through it.
 ///
-/// It waits for the first request before connecting, because openraft implements its backoff after a failed
-/// attempt by delaying `input`.
+/// It waits for the first request before connecting, because that has the leader's vote.
 pub(super) async fn open<S>(peer: &Peer, mut input: S) -> Result<Results<'_>, RPCError<TypeConfig>>
 where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
@@ -85,7 +86,10 @@ async fn open_own(
     let (reading, abandoned) = oneshot::channel::<Infallible>();
     let state = (admitted.take_until(abandoned).boxed(), in_flight);
     let requests = stream::unfold(state, async |(mut admitted, in_flight)| {
-        let request = admitted.next().await?;
+        let Some(request) = admitted.next().await else {
+            in_flight.close();
+            return None;
+        };
         in_flight.sent();
         Some((encode_append(&request), (admitted, in_flight)))
     });
@@ -109,8 +113,8 @@ fn results<'a>(
     in_flight: Arc<InFlight>,
     timeout: Duration,
 ) -> Results<'a> {
-    // An end before the first response must be an error. openraft would otherwise resume with its last replication
-    // task even if that has failed since, and read entries that are purged.
+    // An end before the first response must be an error. openraft would otherwise retry, and keep the log for this
+    // peer, for as long as it does that.
     let first = async move {
         let (first, others) = answers.into_future().await;
         stream::iter([first.unwrap_or(Err(TransportError::Broken))]).chain(others)
@@ -121,26 +125,20 @@ fn results<'a>(
         let answer = tokio::select! {
             biased;
             answer = answers.next() => answer?,
-            () = in_flight.stalled(timeout) => Err(TransportError::Timeout),
+            is_stalled = in_flight.stalled_or_done(timeout) => is_stalled.then_some(Err(TransportError::Timeout))?,
         };
-        // Discard a late response. It may have arrived while this node was paused, and there may be a new
-        // leader by now. openraft would treat it as also answering later requests without entries, and report
-        // a fresh quorum ack.
-        let answer = match in_flight.answered() < timeout {
-            true => answer,
-            false => Err(TransportError::Timeout),
-        };
+        let sent_at = in_flight.answered();
         let result = match answer {
             Ok(bytes) => decode_append_result(&bytes)
                 .map_err(|error| RPCError::Network(NetworkError::new(&error)))
-                .and_then(|result| checked(peer, &vote, result, timeout)),
+                .and_then(|result| checked(peer, &vote, result, sent_at)),
             Err(error) => Err(peer.rpc_error(error, RPCTypes::AppendEntries, timeout)),
         };
         // Responses after an error or a rejection are meaningless.
         let continues = matches!(result, Ok(Ok(_)));
         Some((result, continues.then_some((answers, in_flight))))
     });
-    stream.boxed()
+    stream.take_until(peer.followers.group_stopped()).boxed()
 }
 
 /// Passes on a peer's response, unless the peer has lost entries that it acknowledged, lags so far that
@@ -148,13 +146,13 @@ fn results<'a>(
 fn checked(
     peer: &Peer,
     vote: &Vote,
-    result: StreamAppendResult<TypeConfig>,
-    timeout: Duration,
-) -> Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>> {
+    result: AppendResult<TypeConfig>,
+    sent_at: Instant,
+) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
     let id = peer.target.id;
     let is_unusable = match &result {
         Ok(last) => {
-            peer.acknowledged.note(id, vote, *last);
+            peer.acknowledged.note(id, vote, *last, sent_at);
             if let Some(last) = last {
                 peer.pins.matched(id, last.index);
                 peer.followers.matched(id, *last);
@@ -163,14 +161,18 @@ fn checked(
             peer.pins
                 .blocks_forced_purge(last.as_ref().map(|last| last.index))
         }
-        Err(StreamAppendError::Conflict(missing)) => peer.has_lost(vote, missing),
-        Err(StreamAppendError::HigherVote(higher)) => peer.names_this_node(higher),
+        Err(AppendError::Conflict { log_id, .. }) => peer.has_lost(vote, log_id),
+        Err(AppendError::HigherVote(higher)) => peer.names_this_node(higher),
     };
     if is_unusable {
-        return Err(peer.rpc_error(TransportError::Unreachable, RPCTypes::AppendEntries, timeout));
+        return Err(peer.rpc_error(
+            TransportError::Unreachable,
+            RPCTypes::AppendEntries,
+            peer.append_timeout,
+        ));
     }
-    if let Err(StreamAppendError::HigherVote(higher)) = result {
-        return Ok(Err(StreamAppendError::HigherVote(peer.adoptable(higher))));
+    if let Err(AppendError::HigherVote(higher)) = result {
+        return Ok(Err(AppendError::HigherVote(peer.adoptable(higher))));
     }
     Ok(result)
 }

@@ -13,8 +13,11 @@ use crate::{Blocking, Channel, Leadership, Members, Node, Target};
 
 const TIMEOUT: Duration = Duration::from_millis(1_500);
 
+/// The group runs until this is dropped.
+type Running = crate::watch::Sender<Leadership>;
+
 /// Returns the client of the leader, node 1, for node 2, a learner. Node 3 is a voter.
-fn peer(transport: MockTransport) -> Peer {
+fn peer(transport: MockTransport) -> (Peer, Running) {
     let leadership = Leadership {
         members: Members {
             voters: vec![NodeId(1), NodeId(3)],
@@ -24,7 +27,8 @@ fn peer(transport: MockTransport) -> Peer {
     };
     let transport = Arc::new(transport);
     let links = crate::network::Links::new(transport.clone(), TIMEOUT);
-    Peer {
+    let running = Running::new(leadership);
+    let peer = Peer {
         group: GroupId(1),
         node: NodeId(1),
         target: Target {
@@ -38,12 +42,10 @@ fn peer(transport: MockTransport) -> Peer {
         blocking: Blocking::Inline,
         acknowledged: Arc::default(),
         pins: crate::log_store::LogPins::default(),
-        followers: crate::network::Followers::new(
-            crate::watch::Sender::new(leadership).subscribe(),
-            links.demands(),
-        ),
+        followers: crate::network::Followers::new(running.subscribe(), links.demands()),
         links,
-    }
+    };
+    (peer, running)
 }
 
 fn request() -> Request {
@@ -55,14 +57,12 @@ fn request() -> Request {
     }
 }
 
-/// Returns the result that the leader gets for a response that waited while the leader was paused for `delay`.
-/// The response ends the stream.
-async fn result_after(
-    delay: Duration,
-    result: impl Into<Option<StreamAppendResult<TypeConfig>>>,
-) -> Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>> {
+/// Returns the result that the leader gets for a response. The response ends the stream.
+async fn result_of(
+    result: impl Into<Option<AppendResult<TypeConfig>>>,
+) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
     let (answer, answers) = mpsc::unbounded_channel();
-    let peer = peer(MockTransport {
+    let (peer, _running) = peer(MockTransport {
         answers: std::sync::Mutex::new(Some(answers)),
         ..MockTransport::default()
     });
@@ -72,7 +72,6 @@ async fn result_after(
         answer.send(encode_append_result(&result)).unwrap();
     }
     drop(answer);
-    tokio::time::advance(delay).await;
     results.next().await.expect("an answer or an error")
 }
 
@@ -81,19 +80,10 @@ fn last() -> LogId {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_response_from_before_a_long_pause_is_discarded() {
-    let matched = Ok(Some(last()));
-    let outcome = result_after(TIMEOUT / 2, matched.clone()).await;
-    assert!(outcome.is_ok_and(|outcome| outcome == matched));
-    // There may be a new leader by now.
-    assert!(result_after(TIMEOUT, matched).await.is_err());
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_higher_vote_that_names_the_leader_itself_is_rejected() {
     for (leader, is_accepted) in [(2, true), (3, true), (1, false)] {
-        let higher = Err(StreamAppendError::HigherVote(Vote::new_committed(9, leader)));
-        let outcome = result_after(Duration::ZERO, higher).await;
+        let higher = Err(AppendError::HigherVote(Vote::new_committed(9, leader)));
+        let outcome = result_of(higher).await;
         assert_eq!(outcome.is_ok(), is_accepted, "node {leader}");
     }
 }
@@ -101,15 +91,15 @@ async fn a_higher_vote_that_names_the_leader_itself_is_rejected() {
 #[tokio::test(start_paused = true)]
 async fn a_higher_vote_names_a_leader_only_if_that_is_a_voter() {
     for (leader, adopted) in [(2, Vote::new(9, 2)), (3, Vote::new_committed(9, 3))] {
-        let higher = Err(StreamAppendError::HigherVote(Vote::new_committed(9, leader)));
-        let outcome = result_after(Duration::ZERO, higher).await;
-        assert_eq!(outcome.unwrap(), Err(StreamAppendError::HigherVote(adopted)));
+        let higher = Err(AppendError::HigherVote(Vote::new_committed(9, leader)));
+        let outcome = result_of(higher).await;
+        assert_eq!(outcome.unwrap(), Err(AppendError::HigherVote(adopted)));
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stream_that_ends_without_a_response_has_failed() {
-    assert!(result_after(Duration::ZERO, None).await.is_err());
+    assert!(result_of(None).await.is_err());
 }
 
 #[tokio::test(start_paused = true)]
@@ -117,7 +107,7 @@ async fn an_abandoned_stream_releases_the_log() {
     // It waits for the next request, or for a response that admits one.
     for ready in [1, IN_FLIGHT_MAX + 1] {
         let (_answer, answers) = mpsc::unbounded_channel();
-        let peer = peer(MockTransport {
+        let (peer, _running) = peer(MockTransport {
             answers: std::sync::Mutex::new(Some(answers)),
             sends_in_background: true,
             ..MockTransport::default()
@@ -131,4 +121,32 @@ async fn an_abandoned_stream_releases_the_log() {
         drop(results);
         assert!(users.wait(TIMEOUT).await, "{ready} requests were ready");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_responses_end_with_the_requests_even_if_the_peer_keeps_the_stream_open() {
+    let (answer, answers) = mpsc::unbounded_channel();
+    let (peer, _running) = peer(MockTransport {
+        answers: std::sync::Mutex::new(Some(answers)),
+        sends_in_background: true,
+        ..MockTransport::default()
+    });
+    let mut results = open(&peer, stream::iter([request()])).await.unwrap();
+    tokio::time::sleep(TIMEOUT / 2).await;
+    answer.send(encode_append_result(&Ok(Some(last())))).unwrap();
+    assert_eq!(results.next().await.unwrap().unwrap(), Ok(Some(last())));
+    let end = tokio::time::timeout(2 * TIMEOUT, results.next()).await;
+    assert!(matches!(end, Ok(None)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_responses_end_without_a_timeout_when_the_group_stops() {
+    let (_answer, answers) = mpsc::unbounded_channel();
+    let (peer, running) = peer(MockTransport {
+        answers: std::sync::Mutex::new(Some(answers)),
+        ..MockTransport::default()
+    });
+    let mut results = open(&peer, stream::iter([request()])).await.unwrap();
+    drop(running);
+    assert!(results.next().await.is_none());
 }

@@ -127,6 +127,12 @@ impl Followers {
         self.demands.notify_all();
     }
 
+    /// Completes when the group has stopped on this node.
+    pub(super) async fn group_stopped(&self) {
+        let mut leadership = self.leadership.clone();
+        while leadership.changed().await.is_ok() {}
+    }
+
     /// Whether `id` is a voter.
     pub(super) fn is_voter(&self, id: NodeId) -> bool {
         self.leadership.borrow().members.is_voter(id)

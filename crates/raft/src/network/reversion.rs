@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use eunoe_types::{GroupId, NodeId};
+use tokio::time::Instant;
 
 use crate::types::{LogId, Vote};
 
@@ -16,6 +17,8 @@ use crate::types::{LogId, Vote};
 #[derive(Default)]
 pub(crate) struct AckTracker {
     peers: Mutex<BTreeMap<NodeId, Acknowledgement>>,
+    /// When each peer was last forgotten.
+    forgotten_at: Mutex<BTreeMap<NodeId, Instant>>,
 }
 
 struct Acknowledgement {
@@ -41,9 +44,17 @@ impl AckTracker {
         self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Records that the peer has all entries up to `last`.
-    pub(crate) fn note(&self, peer: NodeId, vote: &Vote, last: Option<LogId>) {
+    fn forgotten_at(&self) -> MutexGuard<'_, BTreeMap<NodeId, Instant>> {
+        self.forgotten_at.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Records that the peer has all entries up to `last`, according to its response to a request sent at `sent_at`.
+    pub(crate) fn note(&self, peer: NodeId, vote: &Vote, last: Option<LogId>, sent_at: Instant) {
         let mut peers = self.peers();
+        // openraft lets requests finish after a removal. Their responses describe the replica that the peer had then.
+        if self.forgotten_at().get(&peer).is_some_and(|at| sent_at < *at) {
+            return;
+        }
         let ack = peers.entry(peer).or_insert_with(|| Acknowledgement::new(vote));
         // Responses to an older vote are stale.
         if ack.vote < *vote {
@@ -58,6 +69,7 @@ impl AckTracker {
 
     /// Forgets a peer that is no member, because it may return with a new replica.
     pub(crate) fn forget(&self, peer: NodeId) {
+        self.forgotten_at().insert(peer, Instant::now());
         self.peers().remove(&peer);
     }
 
@@ -94,5 +106,27 @@ impl AckTracker {
             );
         }
         true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_late_response_from_a_removed_replica_does_not_count_for_its_successor() {
+        let peer = NodeId(2);
+        let vote = Vote::new_committed(1, 1);
+        let last = LogId::new(vote.leader_id, 7);
+        let tracker = AckTracker::default();
+        let before_the_removal = Instant::now();
+        tokio::time::advance(Duration::from_millis(1)).await;
+        tracker.forget(peer);
+        tracker.note(peer, &vote, Some(last), before_the_removal);
+        assert!(!tracker.is_lost(GroupId(1), peer, &vote, &last));
+        tracker.note(peer, &vote, Some(last), Instant::now());
+        assert!(tracker.is_lost(GroupId(1), peer, &vote, &last));
     }
 }

@@ -15,14 +15,15 @@ use openraft::errors::{
 };
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkV2, StorageError};
+use tokio::time::Instant;
 
 use super::{Peer, Urgency, append_stream};
 use crate::codec::{
-    SnapshotHeader, decode_append_result, decode_snapshot_result, decode_transfer_result,
+    SnapshotHeader, conflict, decode_append_result, decode_snapshot_result, decode_transfer_result,
     decode_vote_response, encode_append, encode_header, encode_transfer, encode_vote_request,
 };
 use crate::state::{SnapshotDir, paced, snapshot_chunks};
@@ -34,7 +35,7 @@ const LEARNER_BYTES_PER_S: u64 = 64 << 20;
 
 type RpcError = RPCError<TypeConfig>;
 type SnapshotOf = openraft::alias::SnapshotOf<TypeConfig, SnapshotDir>;
-type AppendResults<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RpcError>>;
+type AppendResults<'s> = BoxStream<'s, Result<AppendResult<TypeConfig>, RpcError>>;
 
 impl Peer {
     /// Makes a unary call. These are small and urgent, so they use the control channel whatever the client's
@@ -57,8 +58,8 @@ impl Peer {
                 .call(to, self.group, kind, body, Urgency::NextFrame, timeout),
             false => self.transport.call(to, self.group, kind, body, timeout),
         };
-        // The transport should time out by itself. If it did not, openraft would wait indefinitely, as it has
-        // no timeout here.
+        // The transport should time out by itself. If it did not, openraft would wait indefinitely: it never
+        // cancels a call.
         let answer = match tokio::time::timeout(timeout, call).await {
             Ok(answer) => answer.map_err(|error| self.rpc_error(error, action, timeout))?,
             Err(_) => return Err(self.rpc_error(TransportError::Timeout, action, timeout)),
@@ -118,32 +119,32 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
+    ) -> Result<AppendResult<TypeConfig>, RpcError> {
         let body = encode_append(&rpc);
         let timeout = option.hard_ttl();
         let action = RPCTypes::AppendEntries;
-        match self
+        let sent_at = Instant::now();
+        let result = self
             .call(CallKind::Heartbeat, action, body, timeout, decode_append_result)
-            .await?
-        {
+            .await?;
+        match result {
             Ok(matched) => {
-                self.acknowledged.note(self.target.id, &rpc.vote, matched);
-                Ok(AppendEntriesResponse::PartialSuccess(matched))
+                self.acknowledged
+                    .note(self.target.id, &rpc.vote, matched, sent_at);
+                Ok(Ok(matched))
             }
-            Err(StreamAppendError::Conflict(_)) => match &rpc.prev_log_id {
+            Err(AppendError::Conflict { .. }) => match rpc.prev_log_id {
                 // There can be no conflict before the first entry, and openraft panics if one is reported.
                 None => Err(self.rpc_error(TransportError::Broken, action, timeout)),
-                Some(missing) if self.has_lost(&rpc.vote, missing) => {
+                Some(missing) if self.has_lost(&rpc.vote, &missing) => {
                     Err(self.rpc_error(TransportError::Unreachable, action, timeout))
                 }
-                Some(_) => Ok(AppendEntriesResponse::Conflict),
+                Some(missing) => Ok(Err(conflict(missing))),
             },
-            Err(StreamAppendError::HigherVote(higher)) if self.names_this_node(&higher) => {
+            Err(AppendError::HigherVote(higher)) if self.names_this_node(&higher) => {
                 Err(self.rpc_error(TransportError::Unreachable, action, timeout))
             }
-            Err(StreamAppendError::HigherVote(higher)) => {
-                Ok(AppendEntriesResponse::HigherVote(self.adoptable(higher)))
-            }
+            Err(AppendError::HigherVote(higher)) => Ok(Err(AppendError::HigherVote(self.adoptable(higher)))),
         }
     }
 
@@ -186,7 +187,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         let body = encode_vote_request(&rpc);
         self.call(
             CallKind::PreVote,
-            RPCTypes::Vote,
+            RPCTypes::PreVote,
             body,
             option.hard_ttl(),
             decode_vote_response,

@@ -14,11 +14,10 @@ use super::{RaftNode, frames};
 use crate::codec::{
     decode_append, decode_header, decode_stored_vote, decode_transfer, decode_vote_request,
     encode_append_result, encode_log_id, encode_snapshot_result, encode_transfer_result,
-    encode_vote_response,
+    encode_vote_response, name_transferring_leader,
 };
-use crate::group::{LeaderContact, RoundError, Senders};
+use crate::group::{LeaderContact, RoundError, Senders, current_vote};
 use crate::network::ALL_GROUPS;
-use crate::state::machine::GroupRaft;
 use crate::state::receive;
 use crate::types::{TypeConfig, Vote};
 use crate::{CallKind, GroupHandle, ReadError, ServeError};
@@ -74,8 +73,12 @@ impl MessageOrigin {
         body: &[u8],
         handle: &GroupHandle,
     ) -> Result<VoteRequest<TypeConfig>, ServeError> {
-        let request = decode_vote_request(body)?;
+        let mut request = decode_vote_request(body)?;
         self.check(request.vote).await?;
+        let own = current_vote(&handle.inner.raft)
+            .await
+            .ok_or(ServeError::Stopped)?;
+        name_transferring_leader(&mut request, own);
         match handle.inner.tombstone.is_after(request.last_log_id) {
             true => Err(ServeError::NotVoter),
             false => Ok(request),
@@ -154,7 +157,8 @@ impl RaftNode {
                 origin.check(request.vote).await?;
                 ForkCheck::new(self, &handle).check(&request).await?;
                 handle.inner.leader_contact.note();
-                heartbeat(raft, request).await
+                let result = raft.append_entries(request).await.map_err(stopped)?;
+                Ok(encode_append_result(&result))
             }
             CallKind::TransferLeader => {
                 let request = decode_transfer(&body)?;
@@ -250,15 +254,6 @@ impl RaftNode {
             &response.map_err(|_| ServeError::Stopped)?.vote,
         ))
     }
-}
-
-/// Answers a heartbeat as a one-request stream would, because openraft's unary response does not report how
-/// far the log matches.
-async fn heartbeat(raft: &GroupRaft, request: AppendEntriesRequest<TypeConfig>) -> Result<Bytes, ServeError> {
-    let previous = request.prev_log_id;
-    let last = request.entries.last().map(|entry| entry.log_id).or(previous);
-    let response = raft.append_entries(request).await.map_err(stopped)?;
-    Ok(encode_append_result(&response.into_stream_result(previous, last)))
 }
 
 fn stopped(_: RaftError<TypeConfig>) -> ServeError {

@@ -1,6 +1,6 @@
 //! Tests which senders a node accepts messages from.
 
-use openraft::raft::{StreamAppendError, TransferLeaderRequest, VoteRequest};
+use openraft::raft::{AppendError, TransferLeaderRequest, VoteRequest};
 use openraft::vote::RaftLeaderId as _;
 
 use super::*;
@@ -92,11 +92,7 @@ async fn a_heartbeat_is_answered_as_in_a_stream() {
     // The terms are far apart, because this node may win an election of its own in between.
     for (term, previous, expected) in [
         (10 * TERM, last, Ok(last)),
-        (
-            20 * TERM,
-            Some(missing),
-            Err(StreamAppendError::Conflict(missing)),
-        ),
+        (20 * TERM, Some(missing), Err(crate::codec::conflict(missing))),
     ] {
         let body = append(Vote::new_committed(term, PEER.0), previous);
         let answer = node.handle_call(PEER, GROUP, CallKind::Heartbeat, body).await;
@@ -105,7 +101,7 @@ async fn a_heartbeat_is_answered_as_in_a_stream() {
     let outdated = append(Vote::new_committed(0, PEER.0), last);
     let answer = node.handle_call(PEER, GROUP, CallKind::Heartbeat, outdated).await;
     let answer = decode_append_result(&answer.unwrap());
-    assert!(matches!(answer, Ok(Err(StreamAppendError::HigherVote(_)))));
+    assert!(matches!(answer, Ok(Err(AppendError::HigherVote(_)))));
     node.shutdown().await;
 }
 

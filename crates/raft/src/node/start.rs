@@ -8,7 +8,6 @@ use eunoe_store::{LogEngine, StateFactory};
 use eunoe_types::{Fault, GroupId, LogPosition};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use openraft::errors::Fatal;
 
 use super::{NodeParts, StoredLog, first_state, recovery};
 use crate::admission::Admission;
@@ -23,7 +22,7 @@ use crate::rounds::Rounds;
 use crate::state::machine::GroupRaft;
 use crate::state::{GroupState, Slot, Snapshots, StateMachine};
 use crate::tasks::TaskSet;
-use crate::types::{TypeConfig, Vote};
+use crate::types::Vote;
 use crate::usage::{UsageToken, UsageWaiter, usage_token};
 use crate::{GroupHandle, Leadership, Panicked, StartError, watch};
 
@@ -260,10 +259,15 @@ impl Starter {
             enable_elect,
             ..(*self.openraft).clone()
         });
-        let started = GroupRaft::new(self.parts.id.0, config, network, log, state_machine).await;
-        started.map_err(|fatal: Fatal<TypeConfig>| {
-            Fault::broken(format!("group {group} failed to start: {fatal}"))
-        })
+        let started = GroupRaft::new(
+            self.parts.id.0,
+            config,
+            network,
+            log.without_lease(),
+            state_machine,
+        )
+        .await;
+        started.map_err(|error| Fault::broken(format!("group {group} failed to start: {error}")))
     }
 
     /// Starts the tasks that run for as long as a group does.

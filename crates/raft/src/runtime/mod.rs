@@ -1,6 +1,6 @@
 //! The runtime for openraft: tokio, with its sources of randomness under control.
 //!
-//! openraft randomises its election timeouts and the phases of its ticks. A caller that runs nodes on one
+//! openraft randomises its election timeouts. A caller that runs nodes on one
 //! thread can seed the RNG, so that the same seed gives the same elections. Tasks that wait for a watched
 //! value wake in order (`watch`).
 

@@ -83,16 +83,6 @@ impl StateMachine {
         Ok(stored_position(&*self.state)?.0)
     }
 
-    /// The last entry in the current snapshot.
-    pub(crate) fn last_snapshot(&self) -> Option<LogId> {
-        self.snapshots.current()?.last().copied()
-    }
-
-    /// Builds a snapshot of the applied state.
-    pub(crate) async fn build_snapshot(&self) -> Result<(), Fault> {
-        self.builder().build().await.map(drop)
-    }
-
     fn apply_batch(&mut self, batch: Vec<Item>) -> Result<(), Fault> {
         let (entries, responders): (Vec<Entry>, Vec<_>) = batch.into_iter().unzip();
         let mut outcome = Outcome::default();
@@ -208,13 +198,15 @@ async fn collect_batch<S>(first: Item, entries: &mut S) -> Result<Vec<Item>, io:
 where
     S: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin,
 {
+    let load = |(entry, responder): Item| entry.loaded().map(|entry| (entry, responder));
+    let first = load(first)?;
     let mut bytes = first.0.command_bytes();
     let mut batch = vec![first];
     while batch.len() < BATCH_ENTRIES_MAX && bytes < BATCH_BYTES_MAX {
         let Some(Some(next)) = entries.next().now_or_never() else {
             break;
         };
-        let next = next?;
+        let next = load(next?)?;
         bytes += next.0.command_bytes();
         batch.push(next);
     }

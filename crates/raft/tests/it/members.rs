@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use eunoe_raft::{CallKind, MembershipError, Removal};
-use eunoe_types::NodeId;
+use eunoe_store::{LogEngine as _, LogRecord};
+use eunoe_types::{Encoder, NodeId};
 
-use crate::support::{MemCluster as Cluster, TIMEOUT, config, eventually, peer};
+use crate::support::{GROUP, MemCluster as Cluster, TIMEOUT, config, eventually, peer};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_members_show_a_change_as_soon_as_it_returns() {
@@ -210,49 +211,126 @@ async fn an_unresponsive_learner_is_not_promoted_even_if_caught_up() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_next_leader_completes_an_interrupted_change_of_voters() {
-    let cluster = Cluster::start(4, config()).await;
-    cluster.acknowledge(&[1, 2, 3, 4], 1, 100).await;
+async fn a_voter_that_answers_heartbeats_but_stores_nothing_does_not_count_in_a_removal_check() {
+    let cluster = Cluster::start(3, config()).await;
+    let leader = cluster.leader().await;
+    let stuck = 1 + leader % 3;
+    let other = 1 + stuck % 3;
+    cluster.net.hold_appends(&[stuck]);
+    cluster.acknowledge(&[leader], 1, 100).await;
+    let removal = Removal {
+        id: NodeId(other),
+        allow_no_spare: true,
+    };
+    let group = cluster.group(leader);
+    assert_eq!(group.may_remove(removal).await, Err(MembershipError::NoMajority));
+    cluster.net.hold_appends(&[]);
+    cluster.assert_all_contain([1]).await;
+    assert_eq!(group.may_remove(removal).await, Ok(()));
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_change_right_after_an_election_waits_for_the_first_commit() {
+    let cluster = Cluster::start(3, config()).await;
+    cluster.acknowledge(&[1, 2, 3], 1, 100).await;
     cluster.assert_all_contain([1]).await;
     let old = cluster.leader().await;
-    let remaining: Vec<u64> = (1..=4).filter(|id| *id != old).collect();
-    // Only one follower gets the change's first entry. The next leader needs its vote, so it has that entry.
-    cluster.net.hold_appends(&remaining[1..]);
-    let group = cluster.group(old);
-    let removing = tokio::spawn(async move { group.remove(Removal::of(NodeId(old))).await });
-    eventually("the change starts", || {
-        cluster.group(remaining[0]).leadership().members.is_changing()
+    let new = 1 + old % 3;
+    eventually("all have caught up", || {
+        let peers = cluster.group(old).status().replication;
+        peers.iter().all(|peer| peer.lag == 0)
     })
     .await;
-    cluster.isolate(old);
-    cluster.net.hold_appends(&[]);
+    cluster.net.hold_appends(&[1, 2, 3]);
+    cluster
+        .group(old)
+        .transfer_leader(NodeId(new), TIMEOUT)
+        .await
+        .unwrap();
+    let group = cluster.group(new);
+    eventually("the successor leads", || group.leadership().is_leader).await;
+    let release = async { cluster.net.hold_appends(&[]) };
+    let (added, ()) = tokio::join!(biased; group.add_learner(NodeId(4), peer(4)), release);
+    assert_eq!(added, Ok(()));
+    cluster.shutdown().await;
+}
 
-    let expected: Vec<NodeId> = remaining.iter().copied().map(NodeId).collect();
-    for id in &remaining {
+/// Returns the entry after `last` with which a leader of 0.3.0 starts to remove voter 4 of four.
+fn joint_removal(last: &LogRecord) -> LogRecord {
+    let index = last.index + 1;
+    let mut entry = Encoder::new();
+    // The version, the tag of a membership, and the term and node of `last`.
+    entry.u8(1).u8(2).fixed(&last.data[2..4]).varint(index);
+    entry.fixed(&[2, 4, 1, 2, 3, 4, 3, 1, 2, 3]).varint(4);
+    for id in 1..=4 {
+        entry
+            .varint(id)
+            .text(&peer(id).address)
+            .fixed(&peer(id).spki_sha256);
+    }
+    LogRecord {
+        index,
+        data: entry.finish().into(),
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_next_leader_completes_an_interrupted_change_of_voters() {
+    let mut cluster = Cluster::start(4, config()).await;
+    cluster.acknowledge(&[1, 2, 3, 4], 1, 100).await;
+    cluster.assert_all_contain([1]).await;
+    for id in 1..=4 {
+        cluster.crash(id).await;
+    }
+    let remaining = [1, 2, 3];
+    for id in remaining {
+        let log = cluster.log_of(id).await;
+        let last = log.group(GROUP).last.unwrap();
+        let last = log.read(GROUP, last, last + 1, 0).unwrap().remove(0);
+        let (done, appended) = tokio::sync::oneshot::channel();
+        log.append(
+            GROUP,
+            vec![joint_removal(&last)],
+            Box::new(move |result| drop(done.send(result))),
+        );
+        appended.await.unwrap().unwrap();
+        drop(log);
+        cluster.open(id).await;
+    }
+    // Another change would add a third set of voters.
+    let leader = cluster.group(cluster.leader().await);
+    let another = Removal {
+        id: NodeId(3),
+        allow_no_spare: true,
+    };
+    assert_eq!(leader.remove(another).await, Err(MembershipError::InProgress));
+
+    for id in remaining {
         eventually("the change is complete", || {
-            let members = cluster.group(*id).leadership().members;
-            !members.is_changing() && members.voters == expected && members.learners().count() == 0
+            let members = cluster.group(id).leadership().members;
+            !members.is_changing()
+                && members.voters == remaining.map(NodeId)
+                && members.learners().count() == 0
         })
         .await;
     }
     cluster.acknowledge(&remaining, 2, 100).await;
-    removing.abort();
-    cluster.net.heal();
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_former_voter_stays_a_learner_when_a_swap_is_interrupted() {
-    let mut cluster = Cluster::start(4, config()).await;
-    cluster.acknowledge(&[1, 2, 3, 4], 1, 100).await;
-    cluster.open(5).await;
-    let old = cluster.leader_among(&[1, 2, 3, 4]).await;
+    let mut cluster = Cluster::start(3, config()).await;
+    cluster.acknowledge(&[1, 2, 3], 1, 100).await;
+    cluster.open(4).await;
+    let old = cluster.leader_among(&[1, 2, 3]).await;
     let group = cluster.group(old);
-    group.add_learner(NodeId(5), peer(5)).await.unwrap();
+    group.add_learner(NodeId(4), peer(4)).await.unwrap();
     cluster.assert_all_contain([1]).await;
-    let remaining: Vec<u64> = (1..=5).filter(|id| *id != old).collect();
-    cluster.net.hold_appends(&remaining[1..3]);
-    let swapping = tokio::spawn(async move { group.swap_voter(NodeId(old), NodeId(5), TIMEOUT).await });
+    let remaining: Vec<u64> = (1..=4).filter(|id| *id != old).collect();
+    cluster.net.hold_appends(&remaining[1..]);
+    let swapping = tokio::spawn(async move { group.swap_voter(NodeId(old), NodeId(4), TIMEOUT).await });
     let members = || cluster.group(remaining[0]).leadership().members;
     eventually("the change starts", || members().is_changing()).await;
     cluster.isolate(old);

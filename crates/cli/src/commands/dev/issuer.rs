@@ -69,7 +69,7 @@ pub(super) fn ensure_created(layout: &Layout) -> Result<(), Failure> {
         return Ok(());
     }
     files::create_dir(&layout.oidc())?;
-    let key = KeyPair::generate().map_err(|error| token_error(&error))?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(|error| token_error(&error))?;
     let signing = EncodingKey::from_ec_der(key.serialized_der());
     let mut public = Jwk::from_encoding_key(&signing, ALGORITHM).map_err(|error| token_error(&error))?;
     public.common.key_id = Some(KEY_ID.to_owned());

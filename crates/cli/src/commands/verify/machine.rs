@@ -140,7 +140,11 @@ mod tests {
 
     /// Creates a mock provider's signing key and its published key set.
     fn provider() -> (EncodingKey, String) {
-        let key = EncodingKey::from_ec_der(KeyPair::generate().unwrap().serialized_der());
+        let key = EncodingKey::from_ec_der(
+            KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
+                .unwrap()
+                .serialized_der(),
+        );
         let mut public = Jwk::from_encoding_key(&key, Algorithm::ES256).unwrap();
         public.common.key_id = Some("k".to_owned());
         let keys = serde_json::to_string(&JwkSet { keys: vec![public] }).unwrap();

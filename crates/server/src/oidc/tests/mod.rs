@@ -232,7 +232,7 @@ fn only_the_issuers_keys_sign_and_only_with_their_algorithm() {
     let foreign = EncodingKey::from_ed_der(&pair(&PKCS_ED25519).serialize_der());
     let ec = EncodingKey::from_ec_der(&fixture.ec.serialize_der());
     // A verifier that accepted the public key as a MAC secret would let anyone sign tokens.
-    let mac = EncodingKey::from_secret(fixture.ed.der_bytes());
+    let mac = EncodingKey::from_secret(fixture.ed.der_bytes()).unwrap();
     for (key, algorithm, id, expected) in [
         (&foreign, Algorithm::EdDSA, "e", TokenError::Signature),
         (&fixture.ed_key(), Algorithm::EdDSA, "x", TokenError::UnknownKey),

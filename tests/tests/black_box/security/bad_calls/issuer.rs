@@ -100,7 +100,7 @@ impl Issuer {
         // Algorithm confusion: a verifier that used the public key as a MAC key would accept forged tokens.
         let mut mac = Header::new(Algorithm::HS256);
         mac.kid = Some(KEY.to_owned());
-        let secret = EncodingKey::from_secret(self.key.der_bytes());
+        let secret = EncodingKey::from_secret(self.key.der_bytes()).unwrap();
         let unsigned = [
             part(&json!({"alg": "none", "kid": KEY})),
             part(&good),
