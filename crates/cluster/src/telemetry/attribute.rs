@@ -39,6 +39,14 @@ pub enum Attribute {
     Group(GroupId),
     /// `node`: a node.
     Node(NodeId),
+    /// `rpc.system.name`: always `grpc`. This and the next three follow OpenTelemetry's conventions.
+    RpcSystem,
+    /// `rpc.method`: a call, as `Service/Method`.
+    RpcMethod(Method),
+    /// `rpc.response.status_code`: a gRPC status.
+    RpcStatus(Code),
+    /// `error.type`: a gRPC status that is a fault of the server.
+    ErrorType(Code),
 }
 
 impl Attribute {
@@ -55,6 +63,13 @@ impl Attribute {
             Self::Invariant(invariant) => KeyValue::new("invariant", invariant.name()),
             Self::Group(group) => KeyValue::new("group", i64::from(group.0)),
             Self::Node(node) => KeyValue::new("node", node.0.to_string()),
+            Self::RpcSystem => KeyValue::new("rpc.system.name", "grpc"),
+            Self::RpcMethod(method) if method.as_str() == OTHER_METHOD => {
+                KeyValue::new("rpc.method", "_OTHER")
+            }
+            Self::RpcMethod(method) => KeyValue::new("rpc.method", method.0),
+            Self::RpcStatus(code) => KeyValue::new("rpc.response.status_code", code_name(code)),
+            Self::ErrorType(code) => KeyValue::new("error.type", code_name(code)),
         }
     }
 }
@@ -72,6 +87,21 @@ pub fn of_node(config: &Config) -> Vec<KeyValue> {
     ]
 }
 
+/// Whether OpenTelemetry's conventions for gRPC count a status as an error of the server. A refusal of bad input is none.
+pub(super) fn is_server_fault(code: Code) -> bool {
+    matches!(
+        code,
+        Code::Unknown
+            | Code::DeadlineExceeded
+            | Code::Unimplemented
+            | Code::Internal
+            | Code::Unavailable
+            | Code::DataLoss
+    )
+}
+
+const OTHER_METHOD: &str = "other";
+
 /// A method of this program's services, or "other". An arbitrary path from a caller is never exported.
 #[derive(Clone, Debug)]
 pub struct Method(StringValue);
@@ -79,7 +109,7 @@ pub struct Method(StringValue);
 impl Method {
     /// The method for a request path.
     pub fn of_path(path: &str) -> Self {
-        static OTHER: LazyLock<Arc<str>> = LazyLock::new(|| "other".into());
+        static OTHER: LazyLock<Arc<str>> = LazyLock::new(|| OTHER_METHOD.into());
         let known = METHODS.get(path.trim_start_matches('/'));
         Self(StringValue::from(Arc::clone(known.unwrap_or(&OTHER))))
     }

@@ -8,13 +8,14 @@ use std::sync::OnceLock;
 
 use futures::future::Either;
 use opentelemetry::trace::{
-    FutureExt as _, SpanContext, SpanId, SpanKind, TraceContextExt as _, TraceFlags, TraceId, TraceState,
-    Tracer as _, TracerProvider as _,
+    FutureExt as _, SpanContext, SpanId, SpanKind, Status, TraceContextExt as _, TraceFlags, TraceId,
+    TraceState, Tracer as _, TracerProvider as _,
 };
 use opentelemetry_sdk::trace::{SdkTracer, SdkTracerProvider};
+use tonic::Code;
 use tonic::metadata::{Ascii, MetadataMap, MetadataValue};
 
-use super::attribute::{Attribute, Method};
+use super::attribute::{self, Attribute, Method};
 pub(crate) use opentelemetry::Context;
 
 /// The W3C trace context header.
@@ -60,6 +61,21 @@ pub fn of_call(method: &Method, traceparent: Option<&str>) -> Option<Context> {
         .with_kind(SpanKind::Server)
         .start_with_context(tracer, &parent);
     Some(parent.with_span(span)).filter(is_sampled)
+}
+
+/// Ends the span of an incoming call with its outcome.
+pub fn end_call(call: &Context, method: &Method, code: Code) {
+    set(call, Attribute::Code(code));
+    set(call, Attribute::RpcSystem);
+    set(call, Attribute::RpcMethod(method.clone()));
+    set(call, Attribute::RpcStatus(code));
+    let span = call.span();
+    if attribute::is_server_fault(code) {
+        set(call, Attribute::ErrorType(code));
+        // Without a description: only the allow-list decides what a span carries.
+        span.set_status(Status::error(""));
+    }
+    span.end();
 }
 
 /// The current span, if it is sampled.

@@ -11,7 +11,7 @@ use eunoe_cluster::telemetry::metrics::{self, record_duration};
 use eunoe_cluster::telemetry::trace;
 use futures::future::BoxFuture;
 use opentelemetry::Context;
-use opentelemetry::trace::{FutureExt as _, TraceContextExt as _};
+use opentelemetry::trace::FutureExt as _;
 use tonic::codegen::Body;
 use tonic::codegen::http::{HeaderMap, Request, Response};
 use tonic::{Code, Status};
@@ -106,15 +106,14 @@ impl Call {
 impl Drop for Call {
     fn drop(&mut self) {
         // Without a status, the caller stopped waiting before the call completed.
-        let code = Attribute::Code(self.code.unwrap_or(Code::Cancelled));
+        let code = self.code.unwrap_or(Code::Cancelled);
         if let Some(span) = &self.span {
-            trace::set(span, code.clone());
-            span.span().end();
+            trace::end_call(span, &self.method, code);
         }
         record_duration(
             &metrics::CALLS,
             self.started.elapsed(),
-            &[Attribute::Method(self.method.clone()), code],
+            &[Attribute::Method(self.method.clone()), Attribute::Code(code)],
         );
     }
 }

@@ -1,7 +1,7 @@
 //! Node telemetry. A client's trace spans the nodes that served it. Metrics reach a collector and Prometheus,
 //! and all match the documentation. An unavailable collector stalls nothing.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 use eunoe_client::types::{Participant, ParticipantKind};
@@ -103,6 +103,37 @@ async fn traces_cross_nodes_and_metrics_are_as_documented() {
     cluster.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_span_of_a_call_during_an_outage_is_marked_as_failed() {
+    let collector = Collector::start();
+    let cluster = Cluster::start_with(Setup {
+        tables: format!("\n[telemetry]\n{}", collector.telemetry(0.0)),
+        ..Setup::default()
+    })
+    .await;
+    let conversation = conversation(&cluster.client(TENANT).await).await;
+    let client = in_trace(&cluster, 1, &trace_id(1), "01").await;
+    cluster.kill(2).await;
+    cluster.kill(3).await;
+    let message = input::text_message(&conversation, visitor(), PURPOSE, "hello");
+    let appending = tokio::spawn(async move { client.append(message).await });
+    let failed = until("a failed span arrives", async || {
+        collector.trace(&trace_id(1)).into_iter().find(has_failed)
+    })
+    .await;
+    appending.abort();
+    let attributes = BTreeMap::from_iter(text(&failed.span.attributes));
+    assert_eq!(attributes["rpc.method"], APPEND);
+    for key in ["code", "rpc.response.status_code", "error.type"] {
+        assert_eq!(attributes[key], "UNAVAILABLE", "{key}");
+    }
+}
+
+fn has_failed(sent: &SentSpan) -> bool {
+    let status = sent.span.status.as_ref();
+    status.is_some_and(|status| status.code().as_str_name() == "STATUS_CODE_ERROR")
+}
+
 /// Checks the spans of an append through `node`. Returns whether another node was the leader.
 async fn assert_trace_is_complete(collector: &Collector, node: u64) -> bool {
     let id = trace_id(node);
@@ -121,7 +152,13 @@ async fn assert_trace_is_complete(collector: &Collector, node: u64) -> bool {
     assert_eq!(hex::encode(&call.span.parent_span_id), CLIENT_SPAN);
     assert_eq!(propose.span.parent_span_id, call.span.span_id);
     let labels = text(&call.span.attributes);
-    let expected = [("role", "platform"), ("code", "OK")];
+    let expected = [
+        ("role", "platform"),
+        ("code", "OK"),
+        ("rpc.system.name", "grpc"),
+        ("rpc.method", APPEND),
+        ("rpc.response.status_code", "OK"),
+    ];
     assert_eq!(
         labels,
         expected.map(|(key, value)| (key.to_owned(), value.to_owned()))
@@ -170,6 +207,10 @@ async fn assert_error_is_traced(collector: &Collector, code: ErrorCode) {
             .any(|sent| sent.span.name == APPEND && text(&sent.span.attributes).contains(&code))
     })
     .await;
+    assert!(
+        !collector.trace(&id).iter().any(has_failed),
+        "bad input is no fault of the server"
+    );
     until_true("the span of a read's barrier arrives", async || {
         collector
             .trace(&id)
