@@ -102,17 +102,36 @@ pub(super) async fn is_due(shared: &Arc<NodeContext>, reshare: &mut ReshareState
     }
     // Only an acknowledged share counts, whatever the vault contains. A holder whose share is deferred needs
     // one of its own before it can destroy the earlier share and attest.
-    let keeps =
-        |id: NodeId, has_share: Option<bool>| commitments.stored_by.contains(&id) && has_share == Some(true);
+    let keeps = |process: Process, found: Option<bool>, is_unresponsive: bool| {
+        let is_acknowledged = commitments.stored_by.contains(&process.0);
+        Some((process, keeps_share(is_acknowledged, found, is_unresponsive)?))
+    };
     let others = active_peers(shared, &eligible).await.into_iter();
-    let others = others.map(|state| ((state.node, state.boot), keeps(state.node, state.holds_share)));
+    let others = others.filter_map(|state| {
+        keeps(
+            (state.node, state.boot),
+            state.holds_share,
+            state.vault_unresponsive,
+        )
+    });
     let own = shared.config.node_id;
-    let this = eligible
-        .contains(&own)
-        .then(|| ((own, shared.boot), keeps(own, shared.keeps_share())));
-    let has_share: Vec<_> = others.chain(this).collect();
+    let this = keeps(
+        (own, shared.boot),
+        shared.keeps_share(),
+        shared.vault_is_unresponsive(),
+    );
+    let has_share: Vec<_> = others.chain(this.filter(|_| eligible.contains(&own))).collect();
     let max_delay = Duration::from_secs(shared.config.erasure.epoch_period_s.into());
     Ok(reshare.is_useful(&has_share, commitments.root_commit, now, max_delay))
+}
+
+/// Whether a process keeps its share, given what it `found` in its vault. `None` while it is still looking: a node
+/// can unseal before that, and a restart is no reason for a new root.
+fn keeps_share(is_acknowledged: bool, found: Option<bool>, is_unresponsive: bool) -> Option<bool> {
+    match is_acknowledged {
+        true => found.or(is_unresponsive.then_some(false)),
+        false => Some(false),
+    }
 }
 
 /// Pings the other nodes in `nodes` and returns the states of those that have started and hold a lease.
@@ -128,6 +147,23 @@ mod tests {
     use super::*;
 
     const MAX_DELAY: Duration = Duration::from_secs(10);
+
+    #[test]
+    fn a_holder_that_has_not_read_its_vault_yet_lacks_no_share() {
+        assert_eq!(keeps_share(true, None, false), None);
+        assert_eq!(
+            keeps_share(true, None, true),
+            Some(false),
+            "its vault does not respond"
+        );
+        assert_eq!(keeps_share(true, Some(true), false), Some(true));
+        assert_eq!(keeps_share(true, Some(false), false), Some(false));
+        assert_eq!(
+            keeps_share(false, Some(true), false),
+            Some(false),
+            "not acknowledged"
+        );
+    }
 
     fn process(node: u64) -> Process {
         (NodeId(node), BootId::default())
