@@ -302,7 +302,7 @@ impl GroupHandle {
     /// Stops the group on this node and waits up to a minute for its tasks to exit. Close the peer server
     /// first. The log is released only when all handles are dropped.
     pub async fn shutdown(&self) {
-        if self.inner.raft.shutdown().await.is_err() {
+        if self.inner.raft.try_shutdown().await.is_err() {
             tracing::error!(group = %self.inner.group, "the group's task panicked");
         }
         self.inner.tasks.stop().await;
