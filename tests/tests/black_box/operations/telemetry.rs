@@ -124,9 +124,11 @@ async fn the_span_of_a_call_during_an_outage_is_marked_as_failed() {
     appending.abort();
     let attributes = BTreeMap::from_iter(text(&failed.span.attributes));
     assert_eq!(attributes["rpc.method"], APPEND);
-    for key in ["code", "rpc.response.status_code", "error.type"] {
-        assert_eq!(attributes[key], "UNAVAILABLE", "{key}");
-    }
+    // The call times out if the node has not noticed the outage yet.
+    let code = attributes["code"].as_str();
+    assert!(matches!(code, "UNAVAILABLE" | "DEADLINE_EXCEEDED"), "{code}");
+    assert_eq!(attributes["rpc.response.status_code"], code);
+    assert_eq!(attributes["error.type"], code);
 }
 
 fn has_failed(sent: &SentSpan) -> bool {
