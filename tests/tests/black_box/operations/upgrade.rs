@@ -6,6 +6,7 @@ use std::{env, fs};
 
 use eunoe_client::erasure_types::ErasureState;
 use eunoe_tests::cluster::{Cluster, Setup};
+use eunoe_tests::wait::until_true;
 
 use crate::erasure::{
     TENANT, assert_erased, assert_intact, create_chat, erase, subject, until_no_node_missing,
@@ -21,6 +22,17 @@ pub(crate) fn run_from_now_on(link: &Path, program: &Path) {
     let next = link.with_extension("next");
     symlink(program, &next).unwrap();
     fs::rename(next, link).unwrap();
+}
+
+async fn give_all_groups_to(cluster: &Cluster, node: u64) {
+    let operator = cluster.operator_of(node).await;
+    for group in cluster.status_of(node).await.groups {
+        until_true("the node takes over the group", async || {
+            let leader = operator.cluster().transfer_leader(group.id, node).await;
+            leader.is_ok_and(|leader| leader == Some(node))
+        })
+        .await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -52,7 +64,11 @@ async fn rolling_upgrade_under_load_enables_the_new_cluster_version() {
         cluster.terminate(node).await;
         load.progress().advance(1_000).await;
         cluster.restart(&[node]).await;
-        load.progress().advance(1_000).await;
+        // Each release leads the other, and hands its groups over to it. Node 3 is upgraded last.
+        for leader in [node, 3] {
+            give_all_groups_to(&cluster, leader).await;
+            load.progress().advance(1_000).await;
+        }
         assert_intact(&cluster.client_of(node, TENANT).await, &bert).await;
         assert_erased(&cluster.client_of(node, TENANT).await, &anna).await;
     }
