@@ -83,8 +83,10 @@ async fn acked_messages_are_lost_when_all_disks_ignore_syncs() {
             for disk in disks.values_mut() {
                 disk.lose_unsynced();
             }
-            cluster.restart(&nodes).await;
-            cluster.client(TENANT).await
+            // The disks began to ignore syncs one after another. A third node could have committed more than the
+            // two that elect a leader, and would then rightly stop.
+            cluster.restart(&[1, 2]).await;
+            cluster.client_of(1, TENANT).await
         })
         .await;
     eprintln!("{} acknowledged messages are lost", lost.len());
