@@ -1,13 +1,9 @@
 // Answers that a current, healthy cluster does not give, from a scripted gRPC server on loopback.
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createServer } from "node:http2";
-import type { AddressInfo } from "node:net";
 import { test, type TestContext } from "node:test";
 
 import { create, toBinary } from "@bufbuild/protobuf";
 import { Code, ConnectError, type ConnectRouter } from "@connectrpc/connect";
-import { connectNodeAdapter, createGrpcTransport, Http2SessionManager } from "@connectrpc/connect-node";
 
 import { Pool } from "../src/calls/pool.js";
 import { resolveTimeouts } from "../src/calls/settings.js";
@@ -17,6 +13,7 @@ import * as sdk from "../src/common.js";
 import { ErrorInfoSchema, RetryInfoSchema } from "../src/generated/details_pb.js";
 import { ClusterService } from "../src/generated/eunoe/cluster/v1/cluster_pb.js";
 import { collect, failure } from "./cluster.js";
+import { serve } from "./scripted.js";
 
 const { method } = sdk.ChatService;
 const message = {
@@ -25,19 +22,6 @@ const message = {
   parts: [sdk.text("hi")],
   purpose: "p",
 };
-
-async function serve(t: TestContext, routes: (router: ConnectRouter) => void) {
-  const server = createServer(connectNodeAdapter({ routes })).listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const sessionManager = new Http2SessionManager(`http://${address}`);
-  const transport = createGrpcTransport({ baseUrl: `http://${address}`, sessionManager });
-  t.after(() => {
-    sessionManager.abort();
-    server.close();
-  });
-  return { address, streamsRequests: true, open: () => Promise.resolve(transport) };
-}
 
 async function scripted(t: TestContext, routes: (router: ConnectRouter) => void) {
   return createClient(new Pool([await serve(t, routes)], "acme", resolveTimeouts(), undefined));

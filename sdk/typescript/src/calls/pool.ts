@@ -44,16 +44,26 @@ export class Pool {
   /** Returns the links in turn, with the conversation's leader first and `avoid` last. */
   order(avoid: Link | undefined, conversationId: string | undefined): Link[] {
     const now = performance.now();
-    const leader = this.#leaders.get(shardOf(conversationId) ?? "");
+    const leader = this.leaderOf(conversationId);
     const rank = (link: Link): number => {
       const until = this.#penalties.get(link) ?? -Infinity;
       if (link === avoid) return 3;
       if (now < until) return 2;
-      return link === leader && now >= until + IGNORE_HINTS_MS ? 0 : 1;
+      return link === leader && this.followsHintsTo(link) ? 0 : 1;
     };
     this.#turn = (this.#turn + 1) % this.links.length;
     const rotated = [...this.links.slice(this.#turn), ...this.links.slice(0, this.#turn)];
     return rotated.sort((first, second) => rank(first) - rank(second));
+  }
+
+  /** Returns the last known leader of a conversation, if it is an endpoint. */
+  leaderOf(conversationId: string | undefined): Link | undefined {
+    return this.#leaders.get(shardOf(conversationId) ?? "");
+  }
+
+  /** Returns false for a node that has failed recently. */
+  followsHintsTo(link: Link): boolean {
+    return performance.now() >= (this.#penalties.get(link) ?? -Infinity) + IGNORE_HINTS_MS;
   }
 
   /** Prefers the other nodes for a while. */

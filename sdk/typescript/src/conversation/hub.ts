@@ -1,16 +1,22 @@
 // The one stream on which a client follows all its conversations. It outlasts every temporary failure.
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
-import { Call } from "../calls/call.js";
-import type { Pool } from "../calls/pool.js";
+import { type Attempt, Call } from "../calls/call.js";
+import type { Link, Pool } from "../calls/pool.js";
+import { conversationIdOf } from "../calls/requests.js";
 import { fromStatus, fromThrown } from "../calls/status.js";
 import { isTemporary, pause } from "../calls/temporary.js";
 import { amend, type EunoeError, interrupted } from "../error.js";
 import * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
+import { chooseGuide, leaderServes } from "./leaders.js";
 
 /** The most entries in each list of a request. */
 const CHANGES_MAX = 1_000;
 const RETRY_MS = 1_000;
+/** A review visits every subscription, so not every response starts one. */
+const REVIEW_MS = 1_000;
+/** Limits how often the stream moves, and how often a leader that refuses it is asked. */
+const TRIAL_PAUSE_MS = 10_000;
 
 /** `offline` follows several failed attempts, and more are made. After `stopped`, none is. */
 export type ConnectionState = "connecting" | "connected" | "offline" | "stopped";
@@ -32,6 +38,8 @@ interface Entry {
   id?: bigint | undefined;
   /** Runs while it waits to be subscribed again. */
   timer?: ReturnType<typeof setTimeout> | undefined;
+  /** Whether it has had an event under that id. */
+  isAnswered?: boolean;
   failures: number;
 }
 
@@ -46,6 +54,9 @@ export class Hub {
   #restart: AbortController | undefined;
   /** Sends changes on the current stream. A browser has none, because it sends only complete requests. */
   #send: (() => void) | undefined;
+  /** The conversation to whose leader the stream has moved. After a failure, the nodes take turns again. */
+  #guide: string | undefined;
+  #reviewAt = 0;
 
   constructor(readonly pool: Pool) {
     pool.running.add(() => {
@@ -99,7 +110,8 @@ export class Hub {
   async #run(): Promise<void> {
     while (this.#wanted().length > 0) {
       const { signal } = (this.#restart = new AbortController());
-      const call = new Call(this.pool, { signal }, { retries: (error) => isTemporary(this.pool, error) });
+      const retries = (error: EunoeError): boolean => isTemporary(this.pool, error);
+      const call = new Call(this.pool, { signal }, { conversationId: this.#guide, retries });
       try {
         for (;;) {
           await this.#stream(call).catch((thrown: unknown) => {
@@ -122,7 +134,8 @@ export class Hub {
   async #stream(call: Call): Promise<never> {
     const { attemptMs, silenceMs } = this.pool.timeouts;
     try {
-      const { link, transport, headers, signal } = await call.start();
+      const attempt = await call.start();
+      const { link, transport, headers, signal } = attempt;
       const requests = this.#requests(link.streamsRequests, signal);
       const opening = transport.stream(pb.ChatService.method.tailConversations, signal, undefined, headers, requests);
       const responses = (await call.wait(opening, attemptMs)).message[Symbol.asyncIterator]();
@@ -130,13 +143,32 @@ export class Hub {
         const next = await call.wait(responses.next(), silenceMs, () => interrupted("the node stopped responding"));
         if (next.done) throw interrupted("the node ended the stream");
         call.progress();
-        for (const event of next.value.events) this.#deliver(event);
+        for (const event of next.value.events) this.#deliver(event, link);
+        if (performance.now() >= this.#reviewAt) void this.#review(attempt);
       }
     } finally {
       for (const entry of this.#subscribed.values()) entry.id = undefined;
       this.#subscribed.clear();
       [this.#unsubscribed, this.#send] = [[], undefined];
     }
+  }
+
+  /** Moves the stream if another node is a better place for it. Events keep arriving until that node has answered. */
+  async #review({ link, signal }: Attempt): Promise<void> {
+    this.#reviewAt = performance.now() + REVIEW_MS;
+    const entries = [...this.#subscribed.values()];
+    const seats = entries.map(({ subscriber: { target }, isAnswered }) => ({
+      target,
+      leader: isAnswered ? this.pool.leaderOf(conversationIdOf(target)) : link,
+    }));
+    const guide = chooseGuide(this.pool, link, seats);
+    if (guide === undefined) return;
+    this.#reviewAt = Infinity;
+    const isServed = await leaderServes(this.pool, guide, signal);
+    this.#reviewAt = performance.now() + TRIAL_PAUSE_MS;
+    if (!isServed || signal.aborted) return;
+    this.#guide = conversationIdOf(guide.target);
+    this.#restart?.abort();
   }
 
   async *#requests(staysOpen: boolean, signal: AbortSignal): AsyncGenerator<Request, void> {
@@ -158,12 +190,13 @@ export class Hub {
 
   #subscription(entry: Entry): MessageInitShape<typeof pb.SubscriptionSchema> {
     entry.id = ++this.#lastId;
+    entry.isAnswered = false;
     this.#subscribed.set(entry.id, entry);
     const start = entry.position === "" ? undefined : ({ case: "position", value: entry.position } as const);
     return { id: entry.id, tail: { ...entry.subscriber.target, start } };
   }
 
-  #deliver({ id, outcome }: pb.SubscriptionEvent): void {
+  #deliver({ id, outcome, leader }: pb.SubscriptionEvent, link: Link): void {
     const entry = this.#subscribed.get(id);
     if (entry === undefined || outcome.case === undefined) return;
     if (outcome.case === "error" || outcome.value.event.case === "closed") {
@@ -171,6 +204,11 @@ export class Hub {
       entry.id = undefined;
     }
     if (outcome.case === "tail") {
+      // Only on the first event does the lack of a hint mean that this node leads.
+      if (leader !== "" || !entry.isAnswered) {
+        this.pool.learn(conversationIdOf(entry.subscriber.target), leader || link.address);
+      }
+      entry.isAnswered = true;
       [entry.position, entry.failures] = [outcome.value.position || entry.position, 0];
       entry.subscriber.onConnection("connected");
       return entry.subscriber.onEvent(outcome.value.event);
@@ -182,6 +220,7 @@ export class Hub {
   }
 
   #noteFailure(entry: Entry): void {
+    this.#guide = undefined;
     entry.subscriber.onConnection(++entry.failures > 2 ? "offline" : "connecting");
   }
 
