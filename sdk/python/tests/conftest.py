@@ -1,7 +1,9 @@
 import asyncio
 import itertools
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
+import grpc
 import pytest
 
 import eunoe
@@ -53,6 +55,24 @@ def person(cluster, context, tmp_path):
     cluster.run("policy", "apply", tmp_path / "policy.toml", "--tenant", context.tenant)
     signer = eunoe.TokenSigner.dev(cluster.context, tenant=context.tenant)
     return lambda *who, **options: replace(context, cert=None, key=None, token=signer.sign(*who, **options))
+
+
+@pytest.fixture
+def serve(cluster):
+    """Starts a server for a scripted node, and returns its address."""
+    tls = cluster.directory / "tls"
+    identity = grpc.ssl_server_credentials([((tls / "node-1.key").read_bytes(), (tls / "node-1.pem").read_bytes())])
+    servers = []
+
+    def start(node):
+        servers.append(server := grpc.server(ThreadPoolExecutor(4), [node]))
+        port = server.add_secure_port("127.0.0.1:0", identity)
+        server.start()
+        return f"127.0.0.1:{port}"
+
+    yield start
+    for server in servers:
+        server.stop(None).wait()
 
 
 class Driven:

@@ -77,7 +77,10 @@ def test_a_token_function_that_always_fails_is_the_cause_of_the_error(context, c
     assert isinstance(raised.value.__cause__, KeyError)
 
 
-def test_handlers_and_iterators_survive_the_loss_of_their_node(connect):
+def test_handlers_and_iterators_survive_the_loss_of_their_node(connect, monkeypatch):
+    # The stream must stay on node 1, even if a later call finds that the spare node leads.
+    for flavour in ("aio", "sync"):
+        monkeypatch.setattr(f"eunoe.{flavour}._hub._REVIEW_SECONDS", 3_600)
     with running_cluster() as cluster, Proxy(cluster.endpoints[2]) as spare:
         context = eunoe.Context.load(cluster.context, tenant="acme", timeouts=GENEROUS)
         writer = connect(replace(context, endpoints=[cluster.endpoints[3]])).conversation(name="help", **OPTIONS)
@@ -102,7 +105,8 @@ def test_all_conversations_and_handlers_of_a_client_share_one_stream(context, co
         for kind in ("stream", "duplex"):
             real = getattr(channel, kind)
             monkeypatch.setattr(channel, kind, lambda *it, real=real: streams.append(it[1].path) or real(*it))
-    client = connect(context)
+    # With more endpoints, a move to a leader would open further streams.
+    client = connect(replace(context, endpoints=context.endpoints[:1]))
     chats = [client.conversation(name=name, **OPTIONS) for name in "abc"]
     recorders = [[Recorder(chat, "message") for _ in range(3)] for chat in chats]
     for name, chat, group in zip("abc", chats, recorders, strict=True):

@@ -1,6 +1,5 @@
 """Responses that a current, healthy node never gives: those of an older release, a proxy or a faulty node."""
 
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
 import grpc
@@ -40,24 +39,6 @@ class ScriptedNode(grpc.GenericRpcHandler):
 @pytest.fixture
 def node():
     return ScriptedNode()
-
-
-@pytest.fixture
-def serve(cluster):
-    """Starts a server for a scripted node, and returns its address."""
-    tls = cluster.directory / "tls"
-    identity = grpc.ssl_server_credentials([((tls / "node-1.key").read_bytes(), (tls / "node-1.pem").read_bytes())])
-    servers = []
-
-    def start(node):
-        servers.append(server := grpc.server(ThreadPoolExecutor(4), [node]))
-        port = server.add_secure_port("127.0.0.1:0", identity)
-        server.start()
-        return f"127.0.0.1:{port}"
-
-    yield start
-    for server in servers:
-        server.stop(None).wait()
 
 
 @pytest.fixture
@@ -218,3 +199,19 @@ def test_the_calls_that_move_replicas_are_repeated_after_an_unknown_outcome(cont
         with eunoe.Client(replace(context, endpoints=[serve(node)])) as client:
             getattr(client.services.cluster, method)(getattr(types, f"{name}Request")())
         assert node.script[name] == []
+
+
+def test_appends_follow_each_change_of_leader_after_one_call(context, serve, connect):
+    nodes = [ScriptedNode(), ScriptedNode()]
+    addresses = {node: serve(node) for node in nodes}
+    for node in nodes:
+        node.script["AppendMessage"] = [types.AppendMessageResponse()] * 9
+    client = connect(replace(context, endpoints=list(addresses.values())))
+    for follower, leader in (nodes, reversed(nodes), nodes):
+        leader.headers = []
+        follower.headers = [("eunoe-leader", addresses[leader])]
+        client.append(CHAT, AGENT, "text", purpose="support")
+        follower.requests.clear()
+        client.append(CHAT, AGENT, "text", purpose="support")
+        client.append(CHAT, AGENT, "text", purpose="support")
+        assert follower.requests == []

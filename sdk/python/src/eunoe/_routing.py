@@ -19,14 +19,23 @@ class Routing:
 
     def order(self, shard: int | None, avoid: str | None) -> list[str]:
         now, first = time.monotonic(), next(self._turns) % len(self._addresses)
-        leader = None if shard is None else self._leaders.get(shard)
+        leader = self.leader_of(shard)
 
         def rank(address: str) -> tuple[bool, bool, bool]:
             until = self._penalised_until[address]
-            is_hinted = address == leader and now >= until + _IGNORE_HINTS_SECONDS
+            is_hinted = address == leader and self.follows_hints_to(address)
             return address == avoid, now < until, not is_hinted
 
         return sorted(self._addresses[first:] + self._addresses[:first], key=rank)
+
+    def leader_of(self, shard: int | None) -> str | None:
+        """Returns the last known leader of a shard, if it is an endpoint."""
+        leader = None if shard is None else self._leaders.get(shard)
+        return leader if leader in self._addresses else None
+
+    def follows_hints_to(self, address: str) -> bool:
+        """Returns false for an endpoint that has failed recently."""
+        return time.monotonic() >= self._penalised_until[address] + _IGNORE_HINTS_SECONDS
 
     def penalise(self, address: str, extra_seconds: float = 0) -> None:
         self._penalised_until[address] = time.monotonic() + _PENALTY_SECONDS + extra_seconds

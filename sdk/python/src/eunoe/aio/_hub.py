@@ -1,9 +1,11 @@
 """The one stream on which a client follows the conversations of all its conversation objects.
 
-The hub only distributes events. After a failure, each subscription subscribes again from its own position.
+The hub distributes events, and moves the stream to a leader, where they arrive a round trip sooner. After a failure
+or a move, each subscription subscribes again from its own position.
 """
 
 import itertools
+import math
 import random
 import threading
 import time
@@ -11,7 +13,7 @@ import weakref
 from dataclasses import dataclass, field
 from typing import Literal
 
-from .. import _status, plain, types
+from .. import _method, _status, plain, types
 from .._asyncio_transport import Queue, Stream, spawn
 from .._method import Method
 from .._retry import Attempts
@@ -24,9 +26,25 @@ _BACKLOG_MAX = 1_000
 # A closed conversation has no subscription, but can still be annotated, redacted, erased or reopened.
 _CLOSED_POLL_SECONDS = 15.0
 _FAILURES_UNTIL_OFFLINE = 3
+# A review visits every subscription, so not every response starts one.
+_REVIEW_SECONDS = 1.0
+# Limits how often the stream moves, and how often a leader that refuses it is asked.
+_TRIAL_PAUSE_SECONDS = 10.0
+# Another node must lead more than this many times as many subscriptions, so that a few new ones move nothing back.
+_MARGIN = 2
 
 # After an error, `again` and the event `closed`, the queue is no longer subscribed.
 _Events = Queue[types.TailConversationResponse | EunoeError | Literal["again"]]
+
+
+@dataclass(repr=False)
+class _Reader:
+    """One subscription on one attempt at the stream."""
+
+    request: types.TailConversationRequest
+    events: _Events
+    shard: int | None
+    is_answered: bool = False
 
 
 @dataclass(repr=False)
@@ -34,7 +52,7 @@ class _Link:
     """One attempt at the stream."""
 
     requests: Queue[types.TailConversationsRequest] = field(default_factory=Queue)
-    readers: dict[int, _Events] = field(default_factory=dict)
+    readers: dict[int, _Reader] = field(default_factory=dict)
     stream: Stream[types.TailConversationsResponse] | None = None
 
 
@@ -46,13 +64,16 @@ class Hub:
         self._ids = itertools.count(1)
         self._link: _Link | None = None
         self._avoid: str | None = None
+        # The shard to whose leader the stream has moved. After a failure, the nodes take turns again.
+        self._guide: int | None = None
+        self._review_at = -math.inf
         self._known: weakref.WeakSet[_Events] = weakref.WeakSet()
 
     def add(self, request: types.TailConversationRequest, events: _Events) -> int:
         with self._lock:
             self._known.add(events)
             number, link = next(self._ids), self._link or _Link()
-            link.readers[number] = events
+            link.readers[number] = _Reader(request, events, _method.shard_of(request))
             subscribe = [types.Subscription(id=number, tail=request)]
             link.requests.put(types.TailConversationsRequest(tenant=self.calls.tenant, subscribe=subscribe))
             if link is not self._link:
@@ -81,7 +102,7 @@ class Hub:
             if self._link is link:
                 self._link = None
             while link.readers:
-                link.readers.popitem()[1].put(cause)
+                link.readers.popitem()[1].events.put(cause)
             if link.stream is not None:
                 link.stream.cancel()
             link.requests.put(None)
@@ -90,24 +111,93 @@ class Hub:
         pool, timeouts, connection = self.calls.pool, self.calls.timeouts, None
         cause = _status.interrupted("the node ended the stream")
         try:
-            connection = await pool.checkout(Attempts(timeouts.call), None, self._avoid)
+            connection = await pool.checkout(Attempts(timeouts.call), self._guide, self._avoid)
             stream = connection.channel.duplex(_TAILS, link.requests, connection.metadata, timeouts.stream_silence)
             link.stream = stream
             while link is self._link and (response := await stream.read()) is not None:
                 for event in response.events:
                     self._deliver(link, event, connection.address)
+                if time.monotonic() >= self._review_at:
+                    self._review(link, connection.address)
         except EunoeError as error:
             cause = error
             if link is self._link:
                 self._avoid = pool.report(connection, error)
         finally:
+            if link is self._link:
+                self._guide = None
             self._end(link, cause)
+
+    def _review(self, link: _Link, address: str) -> None:
+        """Starts a move if another node is a clearly better place for the stream than `address`."""
+        routing = self.calls.pool.routing
+        with self._lock:
+            self._review_at = time.monotonic() + _REVIEW_SECONDS
+            led: dict[str, list[_Reader]] = {address: []}
+            for reader in list(link.readers.values()):
+                leader = routing.leader_of(reader.shard) if reader.is_answered else address
+                if leader is not None and (leader == address or routing.follows_hints_to(leader)):
+                    led.setdefault(leader, []).append(reader)
+            best = max(led, key=lambda it: len(led[it]))
+            if len(led[best]) > _MARGIN * len(led[address]):
+                self._review_at = math.inf
+                spawn(lambda: self._move(link, led[best][0], best), "eunoe-move")
+
+    async def _move(self, link: _Link, guide: _Reader, leader: str) -> None:
+        """Events keep arriving on `link` until the leader has answered."""
+        try:
+            is_served = await self._serves(leader, guide)
+        finally:
+            self._review_at = time.monotonic() + _TRIAL_PAUSE_SECONDS
+        with self._lock:
+            if is_served and link is self._link:
+                self._guide = guide.shard
+                self._avoid = None
+                self._end(link, "again")
+
+    async def _serves(self, leader: str, reader: _Reader) -> bool:
+        """Subscribes on the leader until the first event, and returns whether it accepted and named no other node."""
+        pool = self.calls.pool
+        tail = types.TailConversationRequest(conversation=reader.request.conversation, purpose=reader.request.purpose)
+        subscription = types.Subscription(id=1, tail=tail)
+        requests: Queue[types.TailConversationsRequest] = Queue()
+        requests.put(types.TailConversationsRequest(tenant=self.calls.tenant, subscribe=[subscription]))
+        requests.put(None)
+        connection = None
+        try:
+            connection = await pool.checkout(Attempts(self.calls.timeouts.call), reader.shard, None)
+            if connection.address != leader:
+                return False
+            stream = connection.channel.duplex(_TAILS, requests, connection.metadata, self.calls.timeouts.attempt)
+            try:
+                response = await stream.read()
+            finally:
+                stream.cancel()
+        except EunoeError as error:
+            # The readers have lost nothing, so they are not told.
+            pool.report(connection, error)
+            return False
+        if response is None or not response.events or not response.events[0].HasField("tail"):
+            return False
+        hint = response.events[0].leader
+        self._learn(reader, hint or leader)
+        return not hint
+
+    def _learn(self, reader: _Reader, leader: str) -> None:
+        if reader.shard is not None:
+            self.calls.pool.routing.learn(reader.shard, leader)
 
     def _deliver(self, link: _Link, event: types.SubscriptionEvent, address: str) -> None:
         with self._lock:
-            if (events := link.readers.get(event.id)) is None:
+            if (reader := link.readers.get(event.id)) is None:
                 return
+            # Only on the first event does the lack of a hint mean that this node leads.
+            if event.HasField("tail") and (event.leader or not reader.is_answered):
+                reader.is_answered = True
+                self._learn(reader, event.leader or address)
+            events = reader.events
             if event.HasField("error"):
+                self._guide = None
                 events.put(error := _status.from_status(event.error))
                 self.remove(event.id)
                 if isinstance(error, UnavailableError):
