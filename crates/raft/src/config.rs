@@ -16,8 +16,9 @@ pub struct RaftConfig {
     pub election_timeout_min: Duration,
     /// Maximum time that a follower waits for the leader before it runs for election.
     pub election_timeout_max: Duration,
-    /// An append stream that gets no response for this long is closed and reopened. Must not exceed
-    /// `election_timeout_min`, after which there may be a new leader.
+    /// How long the response to a heartbeat or to entries may take, which limits the round trip of a usable link. An
+    /// append stream is then closed and reopened. Must not exceed `election_timeout_min`, after which there may be a
+    /// new leader.
     pub append_timeout: Duration,
     /// A snapshot transfer is aborted after this long without progress or a response.
     pub snapshot_timeout: Duration,
@@ -100,6 +101,9 @@ impl RaftConfig {
             enable_pre_vote: Some(true),
             // A restarted leader would campaign without a pre-vote, and could depose its successor.
             enable_leader_restore: Some(false),
+            // A leader that hears no majority falls silent, because its heartbeats would keep the followers from
+            // electing another. The pause lets their lease expire, and then an election timeout pass.
+            quorum_loss_probe_interval: Some(millis(2 * self.election_timeout_max)),
             // A reverted log has lost acknowledged entries. The node must be replaced under a new id.
             allow_log_reversion: Some(false),
             // Snapshots and log purges are triggered by bytes (maintenance.rs), because entry sizes vary by a

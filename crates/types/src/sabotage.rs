@@ -61,6 +61,8 @@ pub enum Sabotage {
     KeptInSearchIndex,
     /// The search index misses the edit of an older message.
     StaleSearchIndex,
+    /// The response to a heartbeat counts only if it arrives within one heartbeat interval.
+    ShortHeartbeatTimeout,
 }
 
 /// Whether `fault` is selected. Always false without the feature.

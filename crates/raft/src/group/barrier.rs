@@ -20,7 +20,9 @@ use crate::network::{Links, Network, Urgency};
 use crate::rounds::{Latch, Rounds, Work};
 use crate::state::machine::GroupRaft;
 use crate::types::{LogId, Vote, position};
-use crate::{CallKind, Channel, Moment, ReadError, RoundReceiver, RoundSender, Target, Turn, watch};
+use crate::{
+    CallKind, Channel, Moment, RaftConfig, ReadError, RoundReceiver, RoundSender, Target, Turn, watch,
+};
 
 /// Maximum number of waiting readers per group.
 const READERS_MAX: usize = 16_384;
@@ -77,18 +79,22 @@ pub(crate) struct Confirmer {
     raft: GroupRaft,
     links: Links,
     timeout: Duration,
+    /// How long after the last response of a majority openraft stops sending heartbeats.
+    silence_after: Duration,
     quorum_check: ReadQuorumCheck,
     transferred: watch::Receiver<Option<Vote>>,
 }
 
 impl Barrier {
-    /// Creates a barrier and the task that serves it. A round fails after `timeout`.
+    /// Creates a barrier and the task that serves it.
     pub(crate) fn new(
         raft: GroupRaft,
         network: &Network,
         rounds: &Rounds,
-        timeout: Duration,
+        config: &RaftConfig,
     ) -> (Self, Confirmer) {
+        // A round that outlasts the election timeout has lost its leader.
+        let timeout = config.election_timeout_min;
         let (tx, rx) = rounds.queue(Work::Barrier(network.group), READERS_MAX);
         let group = network.group;
         let links = network.links.clone();
@@ -108,6 +114,7 @@ impl Barrier {
             ),
             links,
             timeout,
+            silence_after: config.election_timeout_max,
             transferred: transferred.subscribe(),
         };
         (
@@ -203,6 +210,12 @@ impl Confirmer {
     /// Confirms with a majority that this node is the leader now. A leader lease is never used, because a
     /// restarted voter would not know about it.
     async fn confirm_locally(&mut self, placing: Option<Latch>) -> Result<LogId, RoundError> {
+        // A round's heartbeats would keep the followers from replacing a leader that hears no majority.
+        let until_silence = self.silence_after.saturating_sub(self.unconfirmed_for());
+        if until_silence.is_zero() {
+            return Err(RoundError::NoLeader);
+        }
+        let timeout = self.timeout.min(until_silence);
         let round = async {
             let candidate = ReadIndexCandidate::of(&self.raft).await?;
             if *self.transferred.borrow() == Some(candidate.vote) {
@@ -214,9 +227,18 @@ impl Confirmer {
                 () = candidate.lapsed(&self.raft) => Err(RoundError::NoLeader),
             }
         };
-        tokio::time::timeout(self.timeout, round)
+        tokio::time::timeout(timeout, round)
             .await
             .unwrap_or(Err(RoundError::NoLeader))
+    }
+
+    /// The time since a majority last responded to this leader. The only voter is its own majority.
+    fn unconfirmed_for(&self) -> Duration {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let needs_others = metrics.membership_config.voter_ids().any(|id| id != metrics.id);
+        let confirmed = metrics.last_quorum_acked.filter(|_| needs_others);
+        confirmed.map_or(Duration::ZERO, |at| openraft::Instant::elapsed(&*at))
     }
 
     async fn ask_leader(

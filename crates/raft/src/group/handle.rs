@@ -245,7 +245,7 @@ impl GroupHandle {
     }
 
     /// Whether this node leads, and no majority has responded to it within the election timeout. Its
-    /// remaining followers do not notice that, because it keeps sending heartbeats.
+    /// remaining followers may not notice that, because it sends heartbeats again after each pause.
     pub fn leads_without_quorum(&self) -> bool {
         let is_old = |elapsed: Duration| elapsed >= self.inner.election_timeout_max;
         self.leadership().is_leader && self.time_since_quorum().is_some_and(is_old)

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{DecodeError, NodeId};
 use futures::future::BoxFuture;
 use futures::stream::{BoxStream, Stream, StreamExt as _, TryStreamExt as _};
@@ -121,7 +122,11 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         option: RPCOption,
     ) -> Result<AppendResult<TypeConfig>, RpcError> {
         let body = encode_append(&rpc);
-        let timeout = option.hard_ttl();
+        // openraft suggests one heartbeat interval. Over a slower link, no response would ever confirm the leader.
+        let timeout = match sabotage::is(Sabotage::ShortHeartbeatTimeout) {
+            true => option.hard_ttl(),
+            false => self.append_timeout,
+        };
         let action = RPCTypes::AppendEntries;
         let sent_at = Instant::now();
         let result = self

@@ -279,9 +279,7 @@ impl Starter {
             tombstone,
         } = started;
         let config = &self.parts.config;
-        // A round that outlasts the election timeout has lost its leader.
-        let (barrier, confirmer) =
-            Barrier::new(raft.clone(), &network, &self.rounds, config.election_timeout_min);
+        let (barrier, confirmer) = Barrier::new(raft.clone(), &network, &self.rounds, config);
         let leadership = leadership_tx.subscribe();
         let leader_contact = LeaderContact::default();
         let tasks = TaskSet::default();

@@ -419,3 +419,46 @@ async fn no_leader_is_confirmed_without_a_quorum() {
     .await;
     cluster.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_that_hears_no_response_is_replaced_although_it_is_asked_for_reads() {
+    let cluster = Cluster::start(3, config()).await;
+    cluster.acknowledge(&[1, 2, 3], 1, 50).await;
+    cluster.assert_all_contain([1]).await;
+    let old = cluster.leader().await;
+    let others = [1 + old % 3, 1 + (old + 1) % 3];
+    for other in others {
+        cluster.net.cut(other, old);
+    }
+    let read = async {
+        loop {
+            assert_eq!(
+                cluster.group(old).read_barrier(SHORT).await,
+                Err(ReadError::Timeout)
+            );
+        }
+    };
+    tokio::select! {
+        () = cluster.acknowledge(&others, 2, 50) => {}
+        () = read => {}
+    }
+    cluster.net.heal();
+    cluster.assert_all_contain([1, 2]).await;
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn responses_that_take_several_heartbeat_intervals_confirm_the_leader() {
+    let config = RaftConfig {
+        append_timeout: config().election_timeout_min,
+        ..config()
+    };
+    let cluster = Cluster::start(3, config.clone()).await;
+    cluster.acknowledge(&[1, 2, 3], 1, 50).await;
+    cluster.net.delay_calls(3 * config.heartbeat_interval);
+    // Without entries, only heartbeats can confirm the leader for this long.
+    tokio::time::sleep(2 * config.election_timeout_max).await;
+    cluster.acknowledge(&[1, 2, 3], 2, 50).await;
+    cluster.assert_all_contain([1, 2]).await;
+    cluster.shutdown().await;
+}

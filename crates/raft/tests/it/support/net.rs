@@ -26,6 +26,8 @@ pub(crate) struct Net {
     snapshots: Mutex<BTreeMap<(u64, bool), u64>>,
     /// The delay before each append request, by receiver.
     append_delays: Mutex<BTreeMap<u64, Duration>>,
+    /// How long the response to a call takes.
+    call_delay: Mutex<Duration>,
     /// The nodes whose append requests are held back.
     held: Mutex<BTreeSet<u64>>,
     damages_snapshots: AtomicBool,
@@ -71,6 +73,11 @@ impl Net {
     /// Makes `to` a slow follower: its streams accept one request per `delay`, and no request times out.
     pub(crate) fn delay_appends(&self, to: u64, delay: Duration) {
         self.append_delays.lock().unwrap().insert(to, delay);
+    }
+
+    /// Delays the responses to all calls, which include the heartbeats.
+    pub(crate) fn delay_calls(&self, delay: Duration) {
+        *self.call_delay.lock().unwrap() = delay;
     }
 
     /// Holds back the append requests of exactly these nodes. They still answer heartbeats.
@@ -206,8 +213,15 @@ impl PeerTransport for Link {
             if kind == CallKind::IsVoter && net.is_earlier_release.load(Ordering::SeqCst) {
                 return Ok(Bytes::new());
             }
-            let answer =
-                tokio::time::timeout(timeout, node.handle_call(NodeId(from), group, kind, body)).await;
+            let delay = *net.call_delay.lock().unwrap();
+            let call = async {
+                let answer = node.handle_call(NodeId(from), group, kind, body).await;
+                if !delay.is_zero() {
+                    tokio::time::sleep(delay).await;
+                }
+                answer
+            };
+            let answer = tokio::time::timeout(timeout, call).await;
             if net.is_cut(to.id.0, from) {
                 tokio::time::sleep(timeout).await;
                 return Err(TransportError::Timeout);
