@@ -102,8 +102,9 @@ impl RaftConfig {
             // A restarted leader would campaign without a pre-vote, and could depose its successor.
             enable_leader_restore: Some(false),
             // A leader that hears no majority falls silent, because its heartbeats would keep the followers from
-            // electing another. The pause lets their lease expire, and then an election timeout pass.
-            quorum_loss_probe_interval: Some(millis(2 * self.election_timeout_max)),
+            // electing another. A follower needs its lease to expire and an election timeout to pass. The pause is twice
+            // that, because a slow link delivers the last heartbeat to one follower seconds after the other.
+            quorum_loss_probe_interval: Some(millis(4 * self.election_timeout_max)),
             // A reverted log has lost acknowledged entries. The node must be replaced under a new id.
             allow_log_reversion: Some(false),
             // Snapshots and log purges are triggered by bytes (maintenance.rs), because entry sizes vary by a
