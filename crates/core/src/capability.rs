@@ -171,6 +171,10 @@ capabilities! {
         /// A message can be a reply to another one, or an annotation of it.
         Parents,
     }
+    18 {
+        /// An operator can name the leaders' site, and a manual transfer of leadership holds.
+        LeaderChoice,
+    }
 }
 
 impl Capability {

@@ -251,6 +251,9 @@ pub(crate) const AUDIT_BATCH: u8 = 0xa9;
 /// Control group: the number and digest of each node's last batch of audit events.
 pub(crate) const AUDIT_HEAD: u8 = 0xaa;
 
+/// Control group: where operators want the leaders.
+pub(crate) const LEADER_CHOICE: u8 = 0xab;
+
 /// Builds a key of `table` from its parts.
 pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {
     let mut key = Vec::with_capacity(1 + parts.iter().map(|part| part.len()).sum::<usize>());

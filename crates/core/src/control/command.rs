@@ -16,6 +16,7 @@ use super::keys::command::{NewKey, Page};
 use super::ledger::command::LedgerCommand;
 use super::membership::addresses::AddressCommand;
 use super::membership::approval::NodeApproval;
+use super::membership::leaders::LeaderCommand;
 use super::membership::removal::RemovalCommand;
 use super::membership::revocation::RevocationCommand;
 use super::membership::tls_key::KeyCommand;
@@ -185,6 +186,8 @@ pub enum Command<'a> {
     Ledger(LedgerCommand),
     /// Stores or deletes audit events.
     Audit(AuditCommand),
+    /// Records where an operator wants the leaders.
+    Leaders(LeaderCommand),
 }
 
 variants! {
@@ -245,6 +248,7 @@ variants! {
         120 => Replicas(command),
         130 => Ledger(command),
         131 => Audit(command),
+        140 => Leaders(command),
         // It has two tags.
         else CancelErasure(CancelErasure),
     }

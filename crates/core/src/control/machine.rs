@@ -11,7 +11,7 @@ use super::genesis::apply_genesis;
 use super::keys::apply::create::create_keys;
 use super::keys::apply::pages::stage_pages;
 use super::membership::apply::lifecycle::{mark_leaving, remove};
-use super::membership::apply::{addresses, approval, recovery, removal, revocation, tls_key};
+use super::membership::apply::{addresses, approval, leaders, recovery, removal, revocation, tls_key};
 use super::reply::Reply;
 use super::residency::apply::{distance_limit, documents, egress, entries, latency, suspension};
 use super::transparency::apply::log_key;
@@ -86,6 +86,7 @@ impl Machine for ControlMachine {
             Command::Replicas(change) => replicas::apply::apply(txn, change)?,
             Command::Ledger(change) => ledger::apply::apply(txn, *change)?,
             Command::Audit(change) => audit::apply::apply(txn, change)?,
+            Command::Leaders(change) => leaders::apply(txn, change)?,
         };
         Ok(Applied {
             effects: if answer.is_ok() { effects } else { Vec::new() },

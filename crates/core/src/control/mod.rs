@@ -76,6 +76,7 @@ pub use ledger::gap::{Gap, LEDGER_GAPS_MAX, Run, ledger_gaps, open_runs};
 pub use machine::ControlMachine;
 pub use membership::addresses::{AddressCommand, Addresses, ReportAddresses, SetAddresses};
 pub use membership::approval::{NodeApproval, approvers, certificate_approvers};
+pub use membership::leaders::{LeaderChoice, LeaderCommand, LeaderPin, SetLeaderSite, leader_choice};
 pub use membership::recovery::{recovery_holders, storing_nodes};
 pub use membership::removal::{RemovalCommand, RemovalRequest, pending_removal};
 pub use membership::revocation::{

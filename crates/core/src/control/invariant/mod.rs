@@ -14,6 +14,7 @@ use super::custody::rotation::RotationRow;
 use super::erasure::full_rekey::FullRekeyRow;
 use super::membership::addresses::ReportRow;
 use super::membership::approval::ApprovalRow;
+use super::membership::leaders::LeaderChoice;
 use super::membership::removal::RemovalRequest;
 use super::membership::revocation::{RevocationCounts, RevokedKey, RevokedTokens};
 use super::membership::tls_key::PendingKeyRow;
@@ -45,6 +46,7 @@ pub(crate) fn check_row(
         table::ADDRESS_REPORT => of_node(pass, view, key, ReportRow::decode(value)?)?,
         table::PENDING_TLS_KEY => of_node(pass, view, key, PendingKeyRow::decode(value)?)?,
         table::REMOVAL => of_node(pass, view, key, RemovalRequest::decode(value)?)?,
+        table::LEADER_CHOICE => drop(LeaderChoice::decode(value)?),
         table::REPLICAS => drop(ReplicaTable::decode(value)?),
         table::REVOKED_KEY..=table::REVOCATIONS => revocation(table, value)?,
         table::RESIDENCY_ENTRY => log::residency_entry(pass, view, key, value)?,

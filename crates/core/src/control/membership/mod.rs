@@ -3,6 +3,7 @@
 pub(crate) mod addresses;
 pub(crate) mod apply;
 pub(crate) mod approval;
+pub(crate) mod leaders;
 pub(crate) mod recovery;
 pub(crate) mod removal;
 pub(crate) mod revocation;

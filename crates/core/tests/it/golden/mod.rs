@@ -12,6 +12,7 @@ pub(crate) mod data_commands;
 mod data_rows;
 mod desk;
 mod egress;
+mod leaders;
 mod ledger_gaps;
 mod purge_rounds;
 mod removal;

@@ -2,6 +2,7 @@
 
 pub(crate) mod addresses;
 pub(crate) mod approval;
+pub(crate) mod leaders;
 pub(crate) mod lifecycle;
 pub(crate) mod recovery;
 pub(crate) mod removal;

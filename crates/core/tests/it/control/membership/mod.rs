@@ -2,6 +2,7 @@
 
 mod addresses;
 mod approval;
+mod leaders;
 mod recovery;
 mod removal;
 mod revocation;
