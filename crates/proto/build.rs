@@ -5,7 +5,7 @@ use std::{env, fs};
 
 use prost::Message as _;
 
-const FILES: [&str; 21] = [
+const FILES: [&str; 22] = [
     "eunoe/accountability/v1/breach.proto",
     "eunoe/accountability/v1/document.proto",
     "eunoe/accountability/v1/finding.proto",
@@ -15,6 +15,7 @@ const FILES: [&str; 21] = [
     "eunoe/audit/v1/audit.proto",
     "eunoe/chat/v1/chat.proto",
     "eunoe/cluster/v1/cluster.proto",
+    "eunoe/cluster/v1/link.proto",
     "eunoe/cluster/v1/load.proto",
     "eunoe/cluster/v1/tolerance.proto",
     "eunoe/desk/v1/desk.proto",
@@ -39,8 +40,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     tonic_prost_build::configure()
         .bytes(".")
         .btree_map(".")
-        // prost derives neither for a message with a list of messages, and 0.2.0 has both.
+        // prost derives neither for a message with a list of messages, and earlier releases have both.
         .message_attribute(".eunoe.cluster.v1.Survival", "#[derive(Eq, Hash)]")
+        .message_attribute(".eunoe.peer.v1.PingResponse", "#[derive(Eq, Hash)]")
         .message_attribute(".eunoe.accountability.v1.BreachReport", "#[derive(Eq, Hash)]")
         .message_attribute(
             ".eunoe.accountability.v1.GetBreachReportResponse",

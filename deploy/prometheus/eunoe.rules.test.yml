@@ -174,6 +174,37 @@ tests:
         eval_time: 9m
         exp_alerts: []
 
+  # Node 3 is cut off from node 1 only, and node 4 is down. The link to node 2 becomes slow.
+  - interval: 1m
+    input_series:
+      - series: 'eunoe_link_up{job="eunoe", instance="one", node="3"}'
+        values: '1x10 0x30'
+      - series: 'eunoe_link_up{job="eunoe", instance="two", node="3"}'
+        values: '1x41'
+      - series: 'eunoe_link_up{job="eunoe", instance="one", node="4"}'
+        values: '1x10 0x30'
+      - series: 'eunoe_link_up{job="eunoe", instance="two", node="4"}'
+        values: '1x10 0x30'
+      - series: 'eunoe_link_round_trip_seconds{job="eunoe", instance="one", node="2"}'
+        values: '0.024x10 0.5x30'
+    alert_rule_test:
+      - alertname: EunoeLinkBroken
+        eval_time: 20m
+      - alertname: EunoeLinkBroken
+        eval_time: 24m
+        exp_alerts:
+          - exp_labels: {job: eunoe, instance: one, node: "3", severity: warning}
+            exp_annotations:
+              summary: "Calls or new connections from one to node 3 fail. Stopping a third node may stop the cluster."
+      - alertname: EunoeLinkSlow
+        eval_time: 14m
+      - alertname: EunoeLinkSlow
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: eunoe, instance: one, node: "2", severity: warning}
+            exp_annotations:
+              summary: "A round trip from one to node 2 takes 500ms. The link is slow or loses packets."
+
   # A node is not at its site's recorded coordinates.
   - interval: 1m
     input_series:

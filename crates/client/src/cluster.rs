@@ -11,8 +11,9 @@ use eunoe_proto::cluster::{
     Node, PromoteNodeRequest, ReadmitNodeRequest, RecordDocumentRequest, RecordSiteRequest,
     RecordTransferRequest, RecoverGroupRequest, RecoverGroupResponse, RemoveNodeRequest, Replication,
     RevokeKeyRequest, RevokeKeyResponse, RevokeTokensRequest, RevokeTokensResponse, RotateRootRequest,
-    RotateRootResponse, SealRequest, SetNodeAddressRequest, SetReplicasRequest, ShardRange,
-    SplitGroupsRequest, SuspendNodeRequest, SuspensionReason, TransferLeaderRequest, UnsealRequest,
+    RotateRootResponse, SealRequest, SetLeaderSiteRequest, SetNodeAddressRequest, SetReplicasRequest,
+    ShardRange, SplitGroupsRequest, SuspendNodeRequest, SuspensionReason, TransferLeaderRequest,
+    TransferLeaderResponse, UnsealRequest,
 };
 
 use crate::channels::Connection;
@@ -276,13 +277,28 @@ impl<'a> Cluster<'a> {
 
     /// Transfers the leadership of one group, and returns the current leader.
     pub async fn transfer_leader(&self, group: u32, to_node_id: u64) -> Result<Option<u64>, ClientError> {
+        Ok(self.pin_leader(group, to_node_id).await?.leader)
+    }
+
+    /// Like [`Self::transfer_leader`], but also returns whether the transfer holds.
+    pub async fn pin_leader(
+        &self,
+        group: u32,
+        to_node_id: u64,
+    ) -> Result<TransferLeaderResponse, ClientError> {
         let rpc = |channel, request| async move { stub(channel).transfer_leader(request).await };
         let request = TransferLeaderRequest { group, to_node_id };
-        Ok(self
-            .client
-            .call(Repeat::OnlyWithoutEffect, request, rpc)
-            .await?
-            .leader)
+        self.client.call(Repeat::OnlyWithoutEffect, request, rpc).await
+    }
+
+    /// Names the country, place or facility whose voters should lead, such as `de/fra`, or none if `site` is empty. It
+    /// ends the effect of all transfers.
+    pub async fn set_leader_site(&self, site: &str) -> Result<(), ClientError> {
+        let rpc = |channel, request| async move { stub(channel).set_leader_site(request).await };
+        let request = SetLeaderSiteRequest {
+            site: site.to_owned(),
+        };
+        self.client.call(Repeat::Safe, request, rpc).await.map(drop)
     }
 
     /// Records the SHA-256 of evidence that a removed node's vault and memory are permanently gone.

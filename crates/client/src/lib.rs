@@ -173,11 +173,11 @@ pub mod cluster_types {
         AddNodeRequest, BackupKind, BackupSet, BackupStatus, CheckStopResponse, Clock, ConfirmTimeRequest,
         CreateBackupResponse, DeclareNodeRequest, DecommissionNodeRequest, DescribeCallerResponse,
         DescribeNodeResponse, DocumentKind, DrillResult, EvidenceKind, FailureDomain, GetStatusResponse,
-        Group, GroupPhase, Limit, ListBackupsResponse, ListRevocationsResponse, Node, NodeClock, NodeLoad,
-        NodeState, PruneBackupsResponse, RecordSiteRequest, RecordTransferRequest, RecoverGroupRequest,
-        RecoverGroupResponse, RecoveryStage, RemoveNodeRequest, Replication, Revocation, RevokeKeyResponse,
-        RevokeTokensRequest, RevokeTokensResponse, Root, RotateRootResponse, SetNodeAddressRequest,
-        SetReplicasRequest, ShardRange, Survival, Suspension, SuspensionReason, Tolerance,
-        TransferInstrument, Voters,
+        Group, GroupPhase, Limit, Link, ListBackupsResponse, ListRevocationsResponse, Node, NodeClock,
+        NodeLoad, NodeState, PruneBackupsResponse, RecordSiteRequest, RecordTransferRequest,
+        RecoverGroupRequest, RecoverGroupResponse, RecoveryStage, RemoveNodeRequest, Replication, Revocation,
+        RevokeKeyResponse, RevokeTokensRequest, RevokeTokensResponse, Root, RotateRootResponse,
+        SetNodeAddressRequest, SetReplicasRequest, ShardRange, Survival, Suspension, SuspensionReason,
+        Tolerance, TransferInstrument, TransferLeaderResponse, Voters,
     };
 }

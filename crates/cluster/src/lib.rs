@@ -17,6 +17,7 @@ pub mod groups;
 pub mod health;
 pub mod hex_bytes;
 pub mod identity;
+pub mod links;
 pub mod node_error;
 pub mod peer;
 pub mod rekey;

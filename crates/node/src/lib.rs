@@ -6,6 +6,7 @@
 //! manage a few local files.
 
 pub mod doctor;
+pub mod leadership;
 pub mod membership;
 pub mod node;
 mod observer;

@@ -32,7 +32,8 @@ use eunoe_vault::ErasableVault;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::membership::{addresses, bootstrap, drain, peer_entries, resume, step_down, version};
+use crate::leadership::{probe, steering};
+use crate::membership::{addresses, bootstrap, drain, peer_entries, resume, version};
 use crate::observer::Observer;
 use crate::peer_handler::Handler;
 use crate::quarantine::{self, Rollbacks};
@@ -245,8 +246,8 @@ impl Node {
         if !shared.config.recovery {
             shared.spawn(disk::watch(Arc::clone(shared)));
             // A node that cannot be called may win an election and never get beyond the steps below.
-            shared.spawn(step_down::probe_voters(Arc::clone(shared)));
-            shared.spawn(step_down::step_down_while_outranked(Arc::clone(shared)));
+            shared.spawn(probe::probe_voters(Arc::clone(shared)));
+            shared.spawn(steering::steer_leaders(Arc::clone(shared)));
         }
         starting("bootstrapping or joining the cluster");
         let mut unmoved = groups.common();
@@ -291,11 +292,6 @@ impl Node {
         unseal::wait_first_unseal(shared).await;
         // A new cluster had no time before its bootstrap.
         keeper::learn_time(shared).await?;
-        let balanced = Arc::clone(shared);
-        shared.spawn(async move {
-            drain::balance_leaders(balanced).await;
-            Ok(())
-        });
         Ok(())
     }
 

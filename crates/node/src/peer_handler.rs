@@ -314,13 +314,17 @@ pub fn state(shared: &NodeContext, requester: NodeId) -> PeerState {
     let groups = shared.groups().ok();
     let handles = groups.as_ref().map(|groups| groups.local()).unwrap_or_default();
     let without_quorum = handles.iter().filter(|group| group.leads_without_quorum());
+    let links = shared.links.own();
     PeerState {
         node: shared.config.node_id,
         unsealed: shared.keyring.unsealed().is_ok(),
         initialised_groups: bootstrap::initialised_groups(handles.iter().cloned()),
         genesis: shared.has_genesis(),
         draining: shared.is_draining(),
-        reaches: shared.reachability.reached(),
+        reaches: eunoe_cluster::links::reached(&links),
+        links,
+        sync_time: Some(eunoe_raft::sync_time(&handles)),
+        resting: shared.links.resting(),
         knows_requester: has_started_before(shared, requester).unwrap_or_default(),
         started: groups.is_some(),
         boot: shared.boot,

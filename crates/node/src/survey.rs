@@ -92,6 +92,8 @@ fn roots(view: &dyn StateView, states: &[&PeerState]) -> Result<Vec<Quorum>, Fau
                 .filter(|it| has_share(it))
                 .map(|it| it.node)
                 .collect(),
+            // A broken link loses no share.
+            broken_links: Vec::new(),
         }
     };
     let mut quorums = Vec::new();
@@ -142,6 +144,7 @@ async fn group_quorums(
                 .filter(|it| id.is_control() && it.lease_left_ms > 0)
                 .map(|it| it.node),
         );
+        quorum.broken_links = broken_links(&quorum.members(), states);
         quorums.push((id, newest, quorum));
     }
     let deadline = Instant::now() + CATCH_UP_MAX;
@@ -168,6 +171,21 @@ async fn group_quorums(
         sleep(POLL_INTERVAL).await;
         views = describe(shared, groups, &behind).await?;
     }
+}
+
+/// Returns the pairs of responding voters of which one cannot call the other, or has not done so yet.
+fn broken_links(voters: &NodeSet, states: &[&PeerState]) -> Vec<[NodeId; 2]> {
+    let calls =
+        |from: &PeerState, to: &PeerState| from.reached().is_none_or(|nodes| nodes.contains(&to.node));
+    let states = Vec::from_iter(states.iter().filter(|state| voters.contains(&state.node)));
+    let mut broken = Vec::new();
+    for (at, one) in states.iter().enumerate() {
+        let others = states[at + 1..]
+            .iter()
+            .filter(|other| !calls(one, other) || !calls(other, one));
+        broken.extend(others.map(|other| [one.node, other.node]));
+    }
+    broken
 }
 
 /// Whether a replica has what the `newest` had applied, and is in contact with the leader if there is one. It must also

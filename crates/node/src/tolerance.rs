@@ -28,6 +28,9 @@ pub struct Quorum {
     pub sets: Vec<(NodeSet, usize)>,
     /// The voters that replicate, or the holders that have their share.
     pub available: NodeSet,
+    /// The pairs of voters whose calls fail in at least one direction. A group needs one voter with working links to a
+    /// majority, which then leads it.
+    pub broken_links: Vec<[NodeId; 2]>,
 }
 
 impl Quorum {
@@ -41,6 +44,7 @@ impl Quorum {
             part: Part::Group(id),
             sets: sets.into_iter().map(with_majority).collect(),
             available,
+            broken_links: Vec::new(),
         }
     }
 
@@ -49,15 +53,38 @@ impl Quorum {
         self.sets.iter().flat_map(|(nodes, _)| nodes).copied().collect()
     }
 
-    fn losses_left(&self, counts: impl Fn(&NodeId) -> bool) -> Option<usize> {
-        let left = |(nodes, needed): &(NodeSet, usize)| {
-            nodes
-                .iter()
-                .filter(|node| counts(node))
-                .count()
-                .checked_sub(*needed)
+    /// The broken links between these nodes.
+    fn broken_among(&self, nodes: &NodeSet) -> impl Iterator<Item = &[NodeId; 2]> {
+        self.broken_links
+            .iter()
+            .filter(|ends| ends.iter().all(|end| nodes.contains(end)))
+    }
+
+    /// How many of `nodes` may fail, whichever they are. `None` if they are not enough already.
+    fn losses_left(&self, nodes: &NodeSet) -> Option<usize> {
+        if self.broken_among(nodes).next().is_none() {
+            return self.spare(nodes);
+        }
+        let could_lead = |leader: &NodeId| {
+            let broken = self.broken_among(nodes).filter(|ends| ends.contains(leader));
+            let unreached = NodeSet::from_iter(broken.flatten().copied().filter(|end| end != leader));
+            self.spare(&(nodes - &unreached)).is_some()
         };
-        self.sets.iter().map(left).min().flatten()
+        if !nodes.iter().any(could_lead) {
+            return None;
+        }
+        // A group has few voters, so every order of failures can be tried.
+        let after = |failed: &NodeId| self.losses_left(&(nodes - &NodeSet::from([*failed])));
+        nodes
+            .iter()
+            .map(|failed| after(failed).map_or(0, |left| left + 1))
+            .min()
+    }
+
+    /// By how many `nodes` exceed what each set needs.
+    fn spare(&self, nodes: &NodeSet) -> Option<usize> {
+        let spare = |(set, needed): &(NodeSet, usize)| set.intersection(nodes).count().checked_sub(*needed);
+        self.sets.iter().map(spare).min().flatten()
     }
 }
 
@@ -90,7 +117,7 @@ pub fn tolerance(facts: &Facts, without: &NodeSet) -> Vec<Tolerance> {
     let of = |quorum: &Quorum| {
         let available = &(&quorum.available & &quorum.members()) - without;
         let left = |fails: &dyn Fn(&NodeId) -> bool| {
-            quorum.losses_left(|node| available.contains(node) && !fails(node))
+            quorum.losses_left(&available.iter().copied().filter(|node| !fails(node)).collect())
         };
         let domains = available.iter().filter_map(|node| facts.domains.get(node));
         let is_fatal = |domain: &&String| left(&|node| facts.domains.get(node) == Some(domain)).is_none();
@@ -128,10 +155,13 @@ pub fn stop_obstacles(facts: &Facts, nodes: &NodeSet) -> Vec<String> {
             absent if absent.is_empty() => String::new(),
             absent => format!("; already {absence}: {}", list(&absent)),
         };
+        let broken = quorum.broken_among(&after.available);
+        let broken =
+            String::from_iter(broken.map(|[a, b]| format!("; the link between {a} and {b} is broken")));
         let left = after.available.len();
         let all = list(&quorum.members());
         reasons.push(format!(
-            "{} would have {lack}, with {left} of its nodes ({all}){absent}",
+            "{} would have {lack}, with {left} of its nodes ({all}){absent}{broken}",
             quorum.part
         ));
     }
@@ -202,6 +232,37 @@ mod tests {
         assert_eq!(found(&[], &[1]).0, None);
     }
 
+    fn with_broken_links(voters: &[u64], broken: &[[u64; 2]]) -> Facts {
+        let mut facts = group(&[voters], voters);
+        facts.quorums[0].broken_links = broken.iter().map(|ends| ends.map(NodeId)).collect();
+        facts
+    }
+
+    #[test]
+    fn a_group_needs_a_voter_with_links_to_a_majority() {
+        let found = |voters, broken| {
+            let found = tolerance(&with_broken_links(voters, broken), &set(&[])).remove(0);
+            (found.losses_left, found.fatal_nodes)
+        };
+        assert_eq!(found(&[1, 2, 3], &[[1, 3]]), (Some(0), set(&[2])));
+        assert_eq!(found(&[1, 2, 3], &[[1, 3], [2, 3]]), (Some(0), set(&[1, 2])));
+        assert_eq!(found(&[1, 2, 3], &[[1, 2], [1, 3], [2, 3]]).0, None);
+        assert_eq!(found(&[1, 2, 3, 4, 5], &[[1, 3]]), (Some(2), set(&[])));
+        assert_eq!(found(&[1, 2, 3, 4, 5], &[[1, 3], [1, 4]]), (Some(1), set(&[])));
+    }
+
+    #[test]
+    fn a_refusal_names_the_broken_link() {
+        let facts = with_broken_links(&[1, 2, 3], &[[1, 3]]);
+        assert!(stop_obstacles(&facts, &set(&[1])).is_empty());
+        assert_eq!(
+            stop_obstacles(&facts, &set(&[2])),
+            [
+                "group 1 would have no quorum, with 2 of its nodes (1, 2, 3); the link between 1 and 3 is broken"
+            ]
+        );
+    }
+
     #[test]
     fn a_domain_is_fatal_if_too_few_shares_are_in_others() {
         for (domains, threshold, fatal) in [
@@ -217,6 +278,7 @@ mod tests {
                 part: Part::Root,
                 sets: vec![(available.clone(), threshold)],
                 available,
+                broken_links: Vec::new(),
             }];
             let found = tolerance(&Facts { quorums, domains }, &set(&[])).remove(0);
             assert_eq!(String::from_iter(found.fatal_domains), fatal);

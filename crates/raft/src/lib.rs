@@ -42,6 +42,7 @@ pub use blocking::{Blocking, Panicked, with_low_priority};
 pub use codec::{applied_end, applied_position, applied_voters, recovered_applied, single_member_applied};
 pub use config::RaftConfig;
 pub use error::{MembershipError, ProposeError, ReadError, ServeError, StartError};
+pub use group::sync_time;
 pub use group::{
     CompactionError, GroupFailure, GroupHandle, GroupStatus, Leadership, Members, Removal, Replication,
     WeakGroupHandle,

@@ -63,6 +63,8 @@ pub enum Sabotage {
     StaleSearchIndex,
     /// The response to a heartbeat counts only if it arrives within one heartbeat interval.
     ShortHeartbeatTimeout,
+    /// A node that gave up a group takes it back as soon as its links recover.
+    RestlessLeader,
 }
 
 /// Whether `fault` is selected. Always false without the feature.

@@ -54,6 +54,21 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Node {{ $labels.instance }} sees no quorum in group {{ $labels.group }}. It is partitioned, or too few voters are running."
+      # A link that flaps counts too. A node that no other reaches is down, and has its own alerts.
+      - alert: EunoeLinkBroken
+        expr: >
+          avg_over_time(eunoe_link_up[5m]) < 0.75
+          and on (job, node) max by (job, node) (max_over_time(eunoe_link_up[5m])) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Calls or new connections from {{ $labels.instance }} to node {{ $labels.node }} fail. Stopping a third node may stop the cluster."
+      - alert: EunoeLinkSlow
+        expr: avg_over_time(eunoe_link_round_trip_seconds[5m]) >= 0.15
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A round trip from {{ $labels.instance }} to node {{ $labels.node }} takes {{ $value | humanizeDuration }}. The link is slow or loses packets."
       # Only the longest log counts, because a removed replica may never get the end of the change.
       - alert: EunoeVotersHalfChanged
         expr: >

@@ -28,10 +28,11 @@ use crate::context::headroom::Headroom;
 use crate::context::quorums::Quorums;
 use crate::context::rollback_evidence::RollbackEvidence;
 use crate::env::{BootClock, SystemEntropy};
-use crate::groups::{Groups, Reachability, Traffic};
+use crate::groups::{Groups, Traffic};
 use crate::health::{Faults, Health};
 use crate::identity::candidate::Authorities;
 use crate::identity::directory::PeerDirectory;
+use crate::links::LinkTable;
 use crate::node_error::NodeError;
 use crate::peer::calls::Peers;
 use crate::peer::outcome::Load;
@@ -85,7 +86,7 @@ pub struct NodeContext {
     groups: RwLock<Option<Arc<Groups>>>,
     draining: AtomicBool,
     /// What this node's probes of the other voters found.
-    pub reachability: Reachability,
+    pub links: LinkTable,
     keeps_share: RwLock<Option<bool>>,
     vault_is_unresponsive: AtomicBool,
     has_last_export: RwLock<Option<bool>>,
@@ -148,7 +149,7 @@ impl NodeContext {
             rollback_evidence: RollbackEvidence::default(),
             groups: RwLock::new(None),
             draining: AtomicBool::new(false),
-            reachability: Reachability::default(),
+            links: LinkTable::default(),
             keeps_share: RwLock::new(None),
             vault_is_unresponsive: AtomicBool::new(false),
             has_last_export: RwLock::new(None),
@@ -198,7 +199,7 @@ impl NodeContext {
     /// Returns the leader of a group as operators see it: none once it has lost its quorum.
     pub fn leader_of(&self, group: &GroupHandle) -> Option<NodeId> {
         let leader = group.confirmed_leader();
-        leader.filter(|leader| !self.reachability.lacks_quorum(*leader, group.id()))
+        leader.filter(|leader| !self.links.lacks_quorum(*leader, group.id()))
     }
 
     /// Publishes the groups, which have started.

@@ -76,7 +76,7 @@ fn renewal_delay(ttl: Duration) -> Duration {
     (ttl / RENEW_DIVISOR).max(RETRY_DELAY)
 }
 
-/// Returns the timeout for renewing a lease of this duration.
+/// Returns the timeout for renewing a lease of this duration, without the time on the network.
 fn renewal_timeout(ttl: Duration) -> Duration {
     ROUND_TIMEOUT.min(ttl / TIMEOUT_DIVISOR)
 }
@@ -88,7 +88,15 @@ async fn renew(shared: &Arc<NodeContext>, ttl: Duration) -> Result<Option<Durati
     let now = control.leadership();
     let granted = match now.leader {
         _ if now.is_leader => grant(shared, shared.config.node_id).await.ok(),
-        Some(leader) => shared.peers.renew_lease(leader, renewal_timeout(ttl)).await.ok(),
+        Some(leader) => {
+            // The call takes one round trip, and the leader's confirmation about another.
+            let travel = 2 * shared.links.round_trip(leader).unwrap_or_default();
+            shared
+                .peers
+                .renew_lease(leader, renewal_timeout(ttl) + travel)
+                .await
+                .ok()
+        }
         None => None,
     };
     let Some(granted) = granted else {

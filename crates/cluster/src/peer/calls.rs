@@ -80,6 +80,9 @@ pub trait PeerCalls: PlainCalls + ReplicaCalls {
     /// Fetches the state of `to`.
     async fn ping(&self, to: NodeId) -> Result<PeerState, TransportError>;
 
+    /// Whether `to` answers a call on a new connection, for which both nodes check the other's certificate.
+    async fn connects(&self, to: NodeId) -> bool;
+
     /// Whether `node`, which may be this one, presents its key at `address`.
     async fn answers_at(&self, node: NodeId, address: &str) -> bool;
 

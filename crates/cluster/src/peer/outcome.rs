@@ -1,6 +1,10 @@
 //! Request and outcome types of peer calls.
 
+use std::collections::BTreeMap;
+use std::time::Duration;
+
 use bytes::Bytes;
+use eunoe_core::Capability;
 use eunoe_core::control::Process;
 use eunoe_crypto::{DeferredShare, SecretBytes};
 use eunoe_raft::{Removal, TransportError};
@@ -221,6 +225,9 @@ pub struct ClockReport {
     pub settled: Option<TimeMs>,
 }
 
+/// A node's links, by the node that they lead to. A broken link has no round trip.
+pub type Links = BTreeMap<NodeId, Option<Duration>>;
+
 /// The state that a node reports about itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerState {
@@ -234,8 +241,14 @@ pub struct PeerState {
     pub genesis: bool,
     /// Whether it is transferring its leaderships and accepting no new ones.
     pub draining: bool,
-    /// The voters that answered its last call to them. Releases before cluster version 7 report none.
+    /// The voters to which its link works. Releases before cluster version 7 report none.
     pub reaches: Vec<NodeId>,
+    /// Its links to all voters. Releases before cluster version 18 report none.
+    pub links: Links,
+    /// How long its disk takes to store a log entry. `None` from those releases.
+    pub sync_time: Option<Duration>,
+    /// The groups that it does not want back yet, because it lately could not lead them well.
+    pub resting: Vec<GroupId>,
     /// Whether the requesting node is a voter or has received the root before.
     pub knows_requester: bool,
     /// Whether its id is bound to its current disk and its groups are running.
@@ -290,6 +303,13 @@ impl std::fmt::Debug for Load {
 }
 
 impl PeerState {
+    /// The voters to which its link works. `None` if its release does not report them.
+    pub fn reached(&self) -> Option<&[NodeId]> {
+        Capability::Reachability
+            .is_in(Some(self.version))
+            .then_some(&self.reaches)
+    }
+
     /// The node's current process, as the log identifies it in root grants.
     pub fn process(&self) -> Process {
         Process {

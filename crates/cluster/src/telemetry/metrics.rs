@@ -219,6 +219,8 @@ metrics! {
         GROUP_APPLIED = ("eunoe_group_applied_index", Kind::Gauge, "1", ["group"], "Index of the last entry applied");
         GROUP_SNAPSHOT = ("eunoe_group_snapshot_index", Kind::Gauge, "1", ["group"], "Index of the last entry in the newest snapshot");
         GROUP_LOG_BYTES = ("eunoe_group_log_bytes", Kind::Gauge, "By", ["group"], "Bytes of Raft log that are not yet purged");
+        LINK_UP = ("eunoe_link_up", Kind::Gauge, "1", ["node"], "Whether this node can call a voter, also on a new connection");
+        LINK_ROUND_TRIP = ("eunoe_link_round_trip_seconds", Kind::Gauge, "s", ["node"], "Round trip of a call to a voter, while the link works. Lost and late calls raise it once they are a third");
         GROUP_LAG = ("eunoe_group_follower_lag_entries", Kind::Gauge, "1", ["group", "node"], "On the leader: entries by which a member lags");
         PROCESS_CPU = ("eunoe_process_cpu_seconds_total", Kind::Counter, "s", [], "Processor time of the process");
         PROCESS_MEMORY = ("eunoe_process_resident_memory_bytes", Kind::Gauge, "By", [], "Resident memory of the process");

@@ -1,6 +1,7 @@
 //! Checks the cluster's status, and states how to fix each problem.
 
 mod authorities;
+mod links;
 mod quorums;
 mod receipts;
 mod replicas;
@@ -280,6 +281,7 @@ pub fn findings(status: &Status, config: &Config, fence_age_ms: u64) -> Vec<Find
     let survival = status.survival.clone().unwrap_or_default();
     let findings = [
         nodes(status),
+        links::check(status),
         quorums::groups(status),
         replicas::check(status),
         disks(status),

@@ -56,7 +56,7 @@ pub(super) fn groups(status: &Status) -> Vec<Finding> {
                 }
             };
             let fix = format!(
-                "Bring back or readmit a majority of the voters. Only if they are lost, {last_resort}"
+                "Bring back or readmit a majority of the voters, and repair their links. Only if they are lost, {last_resort}"
             );
             check.fail(message, &fix);
         } else if tolerance.losses_left == Some(0) {
@@ -71,7 +71,7 @@ pub(super) fn groups(status: &Status) -> Vec<Finding> {
         }
     }
     if without_spare.contains(&GroupId::CONTROL.0) {
-        let fix = "Run at least three voters that respond and have caught up: `eunoe cluster add`, then `eunoe cluster promote`.";
+        let fix = "Run at least three voters that reach each other and have caught up: `eunoe cluster add`, then `eunoe cluster promote`.";
         check.warn("The loss of one more voter would stop the cluster.", fix);
     } else if !without_spare.is_empty() {
         let ids = Vec::from_iter(without_spare.iter().map(u32::to_string)).join(", ");

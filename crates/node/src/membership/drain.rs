@@ -1,23 +1,19 @@
-//! Draining a node without an election, and moving leaderships to the preferred node.
+//! Draining a node without an election.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_cluster::context::NodeContext;
-use eunoe_cluster::groups::{Groups, transfer_leadership};
+use eunoe_cluster::groups::transfer_leadership;
 use eunoe_cluster::node_error::NodeError;
 use eunoe_raft::GroupHandle;
 use eunoe_types::{GroupId, NodeId};
-use tokio::time::Instant;
 
-use super::step_down::{rank, suspended, transfer_to_best};
+use crate::leadership::candidates::{Candidates, suspended};
+use crate::leadership::steering::transfer_to_first;
 
-/// How often leader balance is checked.
+/// How often a node checks whether it leads while it is suspended.
 const INTERVAL: Duration = Duration::from_secs(2);
-/// A newly elected leader keeps its group for at least this long, so that leadership does not flap.
-const MIN_TENURE: Duration = Duration::from_secs(6);
-/// Leadership is not transferred to a preferred leader that lags by more entries than this.
-const LAG_MAX: u64 = 10_000;
 
 /// Transfers all of this node's leaderships. It accepts none back until it restarts. Returns the groups that
 /// it still leads.
@@ -26,7 +22,7 @@ pub async fn drain(shared: &Arc<NodeContext>) -> Vec<GroupId> {
     let Ok(groups) = shared.groups() else {
         return Vec::new();
     };
-    let suspended = suspended(&groups);
+    let candidates = Candidates::collect(shared, &groups);
     let led: Vec<GroupHandle> = groups
         .local()
         .into_iter()
@@ -34,7 +30,7 @@ pub async fn drain(shared: &Arc<NodeContext>) -> Vec<GroupId> {
         .collect();
     let transfers = led
         .iter()
-        .map(async |group| match give_up(shared, group, &suspended).await {
+        .map(async |group| match give_up(group, &candidates).await {
             Some(to) => {
                 tracing::info!(group = %group.id(), %to, "leadership transferred");
                 None
@@ -49,14 +45,11 @@ pub async fn drain(shared: &Arc<NodeContext>) -> Vec<GroupId> {
 }
 
 /// Transfers leadership of a group to one of the best other voters, or else to any that is not suspended.
-async fn give_up(shared: &NodeContext, group: &GroupHandle, suspended: &[NodeId]) -> Option<NodeId> {
-    let ranking = rank(shared, group, suspended);
-    match transfer_to_best(group, &ranking).await {
+async fn give_up(group: &GroupHandle, candidates: &Candidates) -> Option<NodeId> {
+    let best = candidates.rank(group).best();
+    match transfer_to_first(group, &best).await {
         Some(to) => Some(to),
-        None => {
-            let barred = [suspended.to_vec(), ranking.best()].concat();
-            transfer_leadership(group, &barred).await
-        }
+        None => transfer_leadership(group, &[candidates.suspended(), &best].concat()).await,
     }
 }
 
@@ -77,60 +70,5 @@ pub(crate) async fn step_down_while_suspended(shared: Arc<NodeContext>) -> Resul
         {
             tracing::info!(%to, "control group leadership transferred to a node that is not suspended");
         }
-    }
-}
-
-/// Moves leaderships to their preferred nodes for as long as the node runs.
-pub(crate) async fn balance_leaders(shared: Arc<NodeContext>) {
-    let mut since: Vec<(GroupId, Instant)> = Vec::new();
-    loop {
-        tokio::time::sleep(INTERVAL).await;
-        let Ok(groups) = shared.groups() else { continue };
-        if shared.is_draining() || shared.is_suspended() {
-            continue;
-        }
-        since.retain(|(id, _)| groups.get(*id).is_some_and(|group| group.leadership().is_leader));
-        for group in groups.local().iter().filter(|group| group.leadership().is_leader) {
-            let led_since = match since.iter().find(|(id, _)| *id == group.id()) {
-                Some((_, led_since)) => *led_since,
-                None => {
-                    since.push((group.id(), Instant::now()));
-                    continue;
-                }
-            };
-            if led_since.elapsed() >= MIN_TENURE
-                && let Some(preferred) = preferred(&groups, group)
-                && rank(&shared, group, &suspended(&groups)).is_best(preferred)
-            {
-                try_transfer(&shared, group, preferred).await;
-            }
-        }
-    }
-}
-
-/// Returns the node that should lead a group instead of this one.
-fn preferred(groups: &Groups, group: &GroupHandle) -> Option<NodeId> {
-    let members = group.leadership().members;
-    if members.is_changing() {
-        return None;
-    }
-    let placed = groups.nodes_of(group.id()).map(|nodes| nodes.leader);
-    let preferred = placed.or(members.by_preference().first().copied());
-    preferred.filter(|preferred| *preferred != group.node_id() && members.is_voter(*preferred))
-}
-
-async fn try_transfer(shared: &NodeContext, group: &GroupHandle, to: NodeId) {
-    let caught_up = |replica: &eunoe_raft::Replication| replica.node == to && replica.lag <= LAG_MAX;
-    if !group.status().replication.iter().any(caught_up) {
-        return;
-    }
-    // A node of an earlier release may prefer another leader, and hand the group back.
-    match shared.peers.ping(to).await {
-        Ok(state) if state.unsealed && !state.draining && state.prefers_one_leader => {}
-        Ok(_) | Err(_) => return,
-    }
-    match group.transfer_leader(to, Duration::from_secs(5)).await {
-        Ok(()) => tracing::info!(group = %group.id(), %to, "leadership transferred to the preferred node"),
-        Err(error) => tracing::debug!(group = %group.id(), %to, %error, "leadership was not transferred"),
     }
 }

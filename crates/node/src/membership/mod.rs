@@ -11,6 +11,5 @@ pub mod promotion;
 pub mod removal;
 pub(crate) mod resume;
 pub(crate) mod retire;
-pub(crate) mod step_down;
 pub mod tls_key;
 pub(crate) mod version;

@@ -10,7 +10,7 @@ use eunoe_core::control;
 use eunoe_store::Volume;
 use futures::future::join_all;
 
-use crate::membership::step_down::voters_of;
+use crate::leadership::probe::voters_of;
 
 /// A node whose disk is at least this full gets no replica. A purge rewrites the state, and needs the rest.
 pub const DISK_PERCENT_MAX: u64 = 80;

@@ -1,5 +1,5 @@
 //! Log accounting: the bytes logged since the last snapshot, how far the log can be purged while keeping a
-//! tail, and how long a write has been waiting for the disk.
+//! tail, and how long writes wait for the disk.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,6 +13,34 @@ use crate::{MessageStage, Moment};
 
 /// Bytes between two marks, and thus the most that is kept beyond the requested tail.
 const MARK_BYTES: u64 = 64 * 1024;
+
+/// How many of the latest writes give the sync time.
+const SYNCS_KEPT: usize = 16;
+
+/// A completed write.
+#[derive(Clone, Copy)]
+struct Synced {
+    at: Instant,
+    took: Duration,
+}
+
+/// Returns how long a write to these logs of one disk takes: the median of the latest ones, or as long as one has
+/// been waiting. An idle disk keeps its last figure.
+pub(crate) fn sync_time<'a>(meters: impl IntoIterator<Item = &'a LogMeter>) -> Duration {
+    let mut syncs = Vec::new();
+    let mut stalled_for = Duration::ZERO;
+    for meter in meters {
+        syncs.extend(meter.lock().syncs.iter().copied());
+        stalled_for = stalled_for.max(meter.stalled_for());
+    }
+    syncs.sort_by_key(|sync| std::cmp::Reverse(sync.at));
+    syncs.truncate(SYNCS_KEPT);
+    syncs.sort_by_key(|sync| sync.took);
+    let median = syncs
+        .get(syncs.len() / 2)
+        .map_or(Duration::ZERO, |sync| sync.took);
+    median.max(stalled_for)
+}
 
 /// Byte counters for one group's log. All count from the start of the process.
 pub(crate) struct LogMeter {
@@ -31,7 +59,22 @@ struct Inner {
     marks: VecDeque<(u64, u64)>,
     /// Submission times of the writes in flight. They complete in order.
     writes: VecDeque<Instant>,
+    /// The latest completed writes, oldest first.
+    syncs: VecDeque<Synced>,
     appended_at: Moment,
+}
+
+impl Inner {
+    /// Completes the oldest write in flight, and returns how long it took.
+    fn complete_write(&mut self) -> Option<Duration> {
+        let at = Instant::now();
+        let took = at - self.writes.pop_front()?;
+        if self.syncs.len() == SYNCS_KEPT {
+            self.syncs.pop_front();
+        }
+        self.syncs.push_back(Synced { at, took });
+        Some(took)
+    }
 }
 
 impl LogMeter {
@@ -138,10 +181,10 @@ impl LogMeter {
         self.lock().writes.push_back(Instant::now());
         let inner = Arc::clone(&self.inner);
         Box::new(move |result| {
-            let submitted = lock(&inner).writes.pop_front();
+            let took = lock(&inner).complete_write();
             done(result);
-            if let Some(submitted) = submitted {
-                MessageStage::Sync.record(submitted.elapsed());
+            if let Some(took) = took {
+                MessageStage::Sync.record(took);
             }
         })
     }
@@ -204,6 +247,27 @@ mod tests {
         meter.snapshot_requested();
         meter.appended(&[record(42, 100)]);
         assert_eq!(meter.since_snapshot(), 100);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_sync_time_is_that_of_the_latest_writes_of_any_group() {
+        let ms = Duration::from_millis;
+        let idle = LogMeter::new(None, || 0);
+        let busy = LogMeter::new(None, || 0);
+        let write = async |meter: &LogMeter, took| {
+            for _ in 0..SYNCS_KEPT {
+                let done = meter.timed(Box::new(drop));
+                tokio::time::advance(took).await;
+                done(Ok(()));
+            }
+        };
+        write(&idle, ms(300)).await;
+        assert_eq!(sync_time([&idle, &busy]), ms(300));
+        write(&busy, ms(2)).await;
+        assert_eq!(sync_time([&idle, &busy]), ms(2));
+        let _hangs = idle.timed(Box::new(drop));
+        tokio::time::advance(ms(900)).await;
+        assert_eq!(sync_time([&idle, &busy]), ms(900));
     }
 
     #[test]

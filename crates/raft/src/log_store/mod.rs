@@ -17,7 +17,7 @@ use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use tokio::sync::oneshot;
 
-pub(crate) use meter::LogMeter;
+pub(crate) use meter::{LogMeter, sync_time};
 pub(crate) use pins::LogPins;
 
 use crate::codec::{decode_entry, decode_log_id, encode_entry, encode_log_id, encode_stored_vote};

@@ -254,6 +254,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("ListRevocations", OPERATORS, Refusals, Other),
             ("DrainNode", OPERATORS, Always, Other),
             ("TransferLeader", OPERATORS, Always, Other),
+            ("SetLeaderSite", OPERATORS, Always, Other),
             ("SetReplicas", OPERATORS, Always, Other),
             ("MoveReplica", OPERATORS, Always, Other),
             ("SplitGroups", OPERATORS, Always, Other),

@@ -43,6 +43,8 @@ const INSTALL_TIMEOUT: Duration = Duration::from_secs(10);
 const RETIRE_TIMEOUT: Duration = Duration::from_secs(25);
 /// A healthy peer responds immediately.
 const PING_TIMEOUT: Duration = Duration::from_secs(2);
+/// A new connection takes two more round trips.
+const CONNECT_AND_PING_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The gRPC client for peer calls. Clones share the connections.
 #[derive(Clone, Debug)]
@@ -255,6 +257,17 @@ impl PeerCalls for PeerClient {
         )
         .await?;
         read_state(to, reply.into_inner())
+    }
+
+    async fn connects(&self, to: NodeId) -> bool {
+        let Ok(mut link) = self.links.new_link(to) else {
+            return false;
+        };
+        // A handshake is not enough: in TLS 1.3, it ends for the client before the server has checked its certificate.
+        let call = link
+            .client
+            .ping(with_timeout(PingRequest {}, CONNECT_AND_PING_TIMEOUT));
+        within(CONNECT_AND_PING_TIMEOUT, call).await.is_ok()
     }
 
     async fn answers_at(&self, node: NodeId, address: &str) -> bool {

@@ -141,6 +141,12 @@ impl PeerLinks {
         connector.call(Uri::from_static(ENDPOINT)).await.is_ok()
     }
 
+    /// A connection to `node` that no other call uses. It closes when it is dropped.
+    pub(super) fn new_link(&self, node: NodeId) -> Result<Link, TransportError> {
+        let entry = self.inner.directory.get(node).ok_or(TransportError::Refused)?;
+        self.inner.open(node, entry)
+    }
+
     /// The connection to `node`. Fails if the node is not admitted, or is at a site that the placement policy
     /// forbids.
     pub(super) fn link(&self, node: NodeId, channel: LinkChannel) -> Result<Link, TransportError> {

@@ -1,7 +1,10 @@
 //! A node's state in the response to a ping.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use eunoe_cluster::identity::trust::{TRUSTED_MAX, Trust};
+use eunoe_cluster::links;
 use eunoe_cluster::peer::outcome::{ClockReport, Load, PeerState};
 use eunoe_proto::peer::PingResponse;
 use eunoe_raft::TransportError;
@@ -18,6 +21,9 @@ pub(super) fn response(own: NodeId, state: &PeerState) -> PingResponse {
         genesis: state.genesis,
         draining: state.draining,
         reaches: state.reaches.iter().map(|node| node.0).collect(),
+        links: links::to_proto(own, &state.links),
+        sync_time_us: state.sync_time.map(links::micros),
+        resting: state.resting.iter().map(|group| group.0).collect(),
         knows_asker: state.knows_requester,
         started: state.started,
         boot_id: Bytes::copy_from_slice(state.boot.as_bytes()),
@@ -48,6 +54,11 @@ pub(super) fn response(own: NodeId, state: &PeerState) -> PingResponse {
 /// Decodes the state that `from` reports, after checking that the response carries its node id.
 pub(super) fn read_state(from: NodeId, reply: PingResponse) -> Result<PeerState, TransportError> {
     let trust = read_trust(&reply);
+    let duration = |micros: u32| Duration::from_micros(micros.into());
+    let links = reply
+        .links
+        .iter()
+        .map(|link| (NodeId(link.to_node_id), link.round_trip_us.map(duration)));
     let state = match NodeId(reply.node_id) {
         node if node == from => PeerState {
             node,
@@ -56,6 +67,9 @@ pub(super) fn read_state(from: NodeId, reply: PingResponse) -> Result<PeerState,
             genesis: reply.genesis,
             draining: reply.draining,
             reaches: reply.reaches.into_iter().map(NodeId).collect(),
+            links: links.collect(),
+            sync_time: reply.sync_time_us.map(duration),
+            resting: reply.resting.into_iter().map(GroupId).collect(),
             knows_requester: reply.knows_asker,
             started: reply.started,
             lease_left_ms: reply.lease_left_ms,

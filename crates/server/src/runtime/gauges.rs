@@ -26,6 +26,7 @@ pub(super) fn observe_all(core: &Node, log: &SegmentLog, states: Arc<RocksStates
     if !shared.config.recovery {
         observe_seal(shared);
         observe_clock(shared);
+        observe_links(shared);
         observe_rights(shared, &core.service_state.ledger);
     }
     of_node(
@@ -136,6 +137,19 @@ fn observe_backups(shared: &Arc<NodeContext>) {
             .and_then(|found| found.data_saved.or_else(created))
         {
             observed.set((env::now().0.saturating_sub(since.0) / 1_000) as f64, &[]);
+        }
+    });
+}
+
+fn observe_links(shared: &Arc<NodeContext>) {
+    of_node(shared, &metrics::LINK_UP, |shared, observed| {
+        for (node, round_trip) in shared.links.own() {
+            observed.set(f64::from(round_trip.is_some()), &[Attribute::Node(node)]);
+        }
+    });
+    of_node(shared, &metrics::LINK_ROUND_TRIP, |shared, observed| {
+        for (node, round_trip) in shared.links.own() {
+            round_trip.inspect(|it| observed.set(it.as_secs_f64(), &[Attribute::Node(node)]));
         }
     });
 }

@@ -45,10 +45,11 @@ fn verdict(mut facts: Facts, node: NodeId) -> (StatusCode, String) {
     let reasons = stop_obstacles(&facts, &nodes);
     for quorum in &mut facts.quorums {
         quorum.available = quorum.members();
+        quorum.broken_links.clear();
     }
     match reasons.len() {
         0 => (StatusCode::OK, "ok".to_owned()),
-        // Even healthy nodes would be too few.
+        // Even with healthy nodes and links, there would be too few.
         count if count == stop_obstacles(&facts, &nodes).len() => (StatusCode::CONFLICT, reasons.join("\n")),
         _ => (StatusCode::SERVICE_UNAVAILABLE, reasons.join("\n")),
     }

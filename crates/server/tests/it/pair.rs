@@ -339,6 +339,13 @@ pub(crate) fn state() -> PeerState {
         genesis: true,
         draining: false,
         reaches: vec![NodeId(2), NodeId(5)],
+        links: [
+            (NodeId(2), Some(Duration::from_micros(24_500))),
+            (NodeId(3), None),
+        ]
+        .into(),
+        sync_time: Some(Duration::from_micros(900)),
+        resting: vec![GroupId(2)],
         knows_requester: true,
         started: true,
         boot: BootId([9; 16]),

@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 use super::backup::{data_text, survival_json};
 use super::clock::{clock_json, clock_text};
 use super::replicas::{drain_text, move_text, replication_json, replication_text};
-use super::{key_export, tolerance};
+use super::{key_export, links, tolerance};
 
 /// Names a node's state.
 pub fn state_name(node: &Node) -> &'static str {
@@ -80,13 +80,16 @@ pub fn node_json(node: &Node) -> Value {
     if let Some(bytes) = node.disk_headroom_bytes {
         insert("disk_headroom_bytes", bytes.into());
     }
+    if let Some(micros) = node.sync_time_us {
+        insert("sync_time_ms", links::millis(micros).into());
+    }
     insert("replica_of", node.replica_of.clone().into());
     insert("leader_of", node.leader_of.clone().into());
     object.into()
 }
 
 fn group_json(group: &Group) -> Value {
-    json!({
+    let mut object = json!({
         "id": group.id,
         "kind": group.kind,
         "leader": group.leader,
@@ -107,7 +110,11 @@ fn group_json(group: &Group) -> Value {
         "purged": group.purged,
         "log_bytes": group.log_bytes,
         "state_bytes": group.state_bytes,
-    })
+    });
+    if group.leader_pinned {
+        object["leader_pinned"] = true.into();
+    }
+    object
 }
 
 /// The warning for a response that no majority confirmed.
@@ -181,6 +188,8 @@ pub fn status_json(status: &GetStatusResponse) -> Value {
         "node_id": status.node_id,
         "nodes": status.nodes.iter().map(node_json).collect::<Vec<_>>(),
         "groups": status.groups.iter().map(group_json).collect::<Vec<_>>(),
+        "links": status.links.iter().map(links::to_json).collect::<Vec<_>>(),
+        "leader_site": Some(&status.leader_site).filter(|site| !site.is_empty()),
         "replication": status.replication.as_ref().map(replication_json),
         "epoch": status.epoch,
         "root": status.root.as_ref().map(root_json),
@@ -227,7 +236,11 @@ pub fn status_text(status: &GetStatusResponse) -> String {
     );
     lines.extend(status.clock.iter().map(clock_text));
     lines.extend(status.replication.iter().map(replication_text));
+    if !status.leader_site.is_empty() {
+        lines.push(format!("leader site: {}", printable(&status.leader_site)));
+    }
     lines.extend(status.nodes.iter().map(node_text));
+    lines.extend(links::to_text(status));
     lines.extend(status.groups.iter().map(group_text));
     lines.join("\n")
 }
@@ -297,8 +310,12 @@ fn group_text(group: &Group) -> String {
         Some(leader) => format!("leader {leader}"),
         None => "NO REACHABLE LEADER".to_owned(),
     };
+    let pinned = match group.preferred_leader.filter(|_| group.leader_pinned) {
+        Some(node) => format!(" (pinned to {node})"),
+        None => String::new(),
+    };
     format!(
-        "group {} ({})  {leader}, voters {}{learners}{joint}, term {}, applied {} of {}, log {} bytes, state {} bytes",
+        "group {} ({})  {leader}{pinned}, voters {}{learners}{joint}, term {}, applied {} of {}, log {} bytes, state {} bytes",
         group.id,
         group.kind,
         list(&group.voters),

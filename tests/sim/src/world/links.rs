@@ -411,6 +411,11 @@ impl PeerCalls for Links {
         state.ok_or(TransportError::Refused)
     }
 
+    async fn connects(&self, to: NodeId) -> bool {
+        // The simulated network has no connections.
+        self.ping(to).await.is_ok()
+    }
+
     async fn answers_at(&self, node: NodeId, _address: &str) -> bool {
         // The simulated network routes by id.
         self.ping(node).await.is_ok()

@@ -3,6 +3,7 @@
 mod backup;
 mod clock;
 mod finish_restore;
+mod leaders;
 mod members;
 mod recover;
 mod replicas;
@@ -20,7 +21,7 @@ use eunoe_cli_common::options::Global;
 use eunoe_cli_common::output::{self, list};
 use eunoe_client::Cluster;
 use eunoe_client::cluster_types::{AddNodeRequest, DecommissionNodeRequest, EvidenceKind, RemoveNodeRequest};
-use eunoe_views::cluster::status::{leader_text, node_json, node_text, print_node, status_json, status_text};
+use eunoe_views::cluster::status::{node_json, node_text, print_node, status_json, status_text};
 use serde_json::json;
 
 use super::residency::controls;
@@ -165,7 +166,9 @@ pub(crate) enum ClusterCommand {
     /// Start a data group again that has lost most of its replicas. Without --accept-data-loss, only show what would be
     /// lost. It needs `set-replicas`
     RecoverGroup(recover::RecoverArgs),
-    /// Transfer the leadership of one group
+    /// Name the site whose voters should lead, usually where the chat platform runs. This ends all manual transfers
+    SetLeaderSite(leaders::SiteArgs),
+    /// Transfer the leadership of one group. It holds until that node restarts, or until `set-leader-site`
     TransferLeader {
         /// Id of the group; 0 is the control group
         group: u32,
@@ -234,21 +237,6 @@ fn timeout_for(command: &ClusterCommand) -> Option<Duration> {
     is_long
         .then_some(CHANGE_TIMEOUT)
         .or(is_recovery.then_some(recover::TIMEOUT))
-}
-
-async fn transfer(global: &Global, cluster: &Cluster<'_>, group: u32, to: u64) -> Result<(), Failure> {
-    let leader = cluster.transfer_leader(group, to).await?;
-    let json = json!({"group": group, "leader": leader});
-    output::result(global.output, &json, || {
-        format!("group {group} is led by {}", leader_text(leader))
-    })?;
-    if leader == Some(to) {
-        return Ok(());
-    }
-    let now = leader_text(leader);
-    Err(Failure::local(format!(
-        "group {group} is led by {now}, not by {to}"
-    )))
 }
 
 async fn unseal(global: &Global, cluster: &Cluster<'_>) -> Result<(), Failure> {
@@ -385,7 +373,8 @@ async fn run_connected(global: &Global, command: ClusterCommand) -> Result<(), F
         ClusterCommand::MoveReplica(args) => replicas::start_move(global, &cluster, &args).await,
         ClusterCommand::SplitGroups { groups } => replicas::split(global, &cluster, groups).await,
         ClusterCommand::RecoverGroup(args) => recover::run(global, &cluster, args).await,
-        ClusterCommand::TransferLeader { group, to } => transfer(global, &cluster, group, to).await,
+        ClusterCommand::TransferLeader { group, to } => leaders::transfer(global, &cluster, group, to).await,
+        ClusterCommand::SetLeaderSite(args) => leaders::set_site(global, &cluster, &args).await,
     }
 }
 

@@ -6,6 +6,7 @@ mod backup;
 mod clock;
 mod description;
 mod drains;
+mod leaders;
 mod members;
 mod recovery;
 mod replicas;
@@ -26,8 +27,9 @@ use eunoe_cluster::env;
 use eunoe_cluster::groups::Groups;
 use eunoe_cluster::health::Faults;
 use eunoe_cluster::identity::revocations::Revocations;
+use eunoe_cluster::links;
 use eunoe_cluster::peer::calls::Peers;
-use eunoe_cluster::peer::outcome::{ApprovalRefusal, GroupChange, PeerState};
+use eunoe_cluster::peer::outcome::{ApprovalRefusal, PeerState};
 use eunoe_core::control::{self, Command, NodeRow, NodeState, Rejection, Reply};
 use eunoe_core::placement::SiteError;
 use eunoe_keyring::Keyring;
@@ -140,6 +142,8 @@ impl Cluster {
         let probed = self.probe_all().await?;
         let (survival, (nodes, groups)) =
             tokio::try_join!(biased; self.assess(&probed, outdated), self.describe(&probed))?;
+        let states = probed.iter().filter_map(|(_, state)| state.as_ref());
+        let links = states.flat_map(|state| links::to_proto(state.node, &state.links));
         Ok(drains::with_obstacles(proto::GetStatusResponse {
             node_id: self.control().node_id().0,
             nodes,
@@ -160,6 +164,8 @@ impl Cluster {
             backups: self.control().with_view(super::backups::status)??,
             clock: self.clock(),
             replication: self.groups().table().as_deref().map(replicas::replication),
+            links: links.collect(),
+            leader_site: self.control().with_view(control::leader_choice)??.site,
         }))
     }
 
@@ -179,7 +185,8 @@ impl Cluster {
         let recovery = self.control().with_view(control::recovery_holders)??;
         // Before bootstrap there are no node rows.
         let is_reachable = |id| !nodes.iter().any(|(row, state)| row.id == id && state.is_none());
-        let groups = status::all(&self.context.shared, self.groups(), is_reachable).await?;
+        let mut groups = status::all(&self.context.shared, self.groups(), is_reachable).await?;
+        self.note_chosen_leaders(&mut groups, nodes)?;
         let converted = nodes.iter().map(|(row, state)| {
             let is_recovery_holder = recovery.contains(&row.id);
             self.node(row.clone(), state.as_ref(), is_recovery_holder, &groups)
@@ -252,6 +259,7 @@ impl Cluster {
                 .map_or_else(Vec::new, |trust| trust.trusted.iter().map(hex::encode).collect()),
             lacks_last_export: state.is_some_and(|state| state.lacks_last_export),
             recovery,
+            sync_time_us: state.and_then(|state| state.sync_time).map(links::micros),
             load: state.and_then(|state| state.load).map(|load| load.0),
         })
     }
@@ -316,43 +324,6 @@ impl Cluster {
         })?;
         Ok(proto::DrainNodeResponse {
             leader_of: still_led.into_iter().map(|group| group.0).collect(),
-        })
-    }
-
-    async fn transfer(
-        &self,
-        request: proto::TransferLeaderRequest,
-    ) -> ApiResult<proto::TransferLeaderResponse> {
-        let id = GroupId(request.group);
-        let to = NodeId(request.to_node_id);
-        let local = self.groups().common().into_iter().find(|group| group.id() == id);
-        let described = match &local {
-            Some(group) => status::describe(&self.context.shared, group)?,
-            None => self.group(id).await?,
-        };
-        if !described.voters.contains(&to.0) {
-            return Err(ApiError::invalid("to_node_id", "must be a voter of the group"));
-        }
-        if self.suspension(to)?.is_some() {
-            return Err(ApiError::precondition(
-                "NODE_SUSPENDED",
-                "the node is suspended and cannot lead until it is readmitted",
-            ));
-        }
-        let Some(group) = local else {
-            self.check_may_change(self.control())?;
-            changes::transfer_through(&self.context.shared, id, described.leader.map(NodeId), to).await?;
-            return Ok(proto::TransferLeaderResponse { leader: Some(to.0) });
-        };
-        changes::change(
-            &self.context.shared,
-            &group,
-            &GroupChange::TransferLeader(to),
-            CHANGE_TIMEOUT,
-        )
-        .await?;
-        Ok(proto::TransferLeaderResponse {
-            leader: group.leadership().leader.map(|leader| leader.0),
         })
     }
 

@@ -59,6 +59,7 @@ service! {
         list_revocations(ListRevocationsRequest) -> ListRevocationsResponse = revocations();
         drain_node(DrainNodeRequest) -> DrainNodeResponse = drain(body);
         transfer_leader(TransferLeaderRequest) -> TransferLeaderResponse = transfer(body);
+        set_leader_site(SetLeaderSiteRequest) -> SetLeaderSiteResponse = name_leader_site(body);
         set_replicas(SetReplicasRequest) -> SetReplicasResponse = configure_replicas(body);
         move_replica(MoveReplicaRequest) -> MoveReplicaResponse = start_move(body);
         split_groups(SplitGroupsRequest) -> SplitGroupsResponse = start_split(body);

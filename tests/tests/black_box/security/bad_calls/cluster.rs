@@ -7,8 +7,8 @@ use eunoe_proto::cluster::{
     DrillRestoreRequest, GetStatusRequest, LimitDistanceRequest, ListBackupsRequest, ListNodesRequest,
     ListRevocationsRequest, ListShardsRequest, MoveReplicaRequest, PromoteNodeRequest, PruneBackupsRequest,
     RecordDocumentRequest, RecordSiteRequest, RecoverGroupRequest, RemoveNodeRequest, RevokeKeyRequest,
-    RevokeTokensRequest, RotateRootRequest, SetNodeAddressRequest, SetReplicasRequest, SplitGroupsRequest,
-    TransferLeaderRequest,
+    RevokeTokensRequest, RotateRootRequest, SetLeaderSiteRequest, SetNodeAddressRequest, SetReplicasRequest,
+    SplitGroupsRequest, TransferLeaderRequest,
 };
 use tonic::Code;
 
@@ -37,6 +37,7 @@ const CHECK_STOP: &str = "/eunoe.cluster.v1.ClusterService/CheckStop";
 const ROTATE: &str = "/eunoe.cluster.v1.ClusterService/RotateRoot";
 const CONFIRM_TIME: &str = "/eunoe.cluster.v1.ClusterService/ConfirmTime";
 const TRANSFER: &str = "/eunoe.cluster.v1.ClusterService/TransferLeader";
+const LEADER_SITE: &str = "/eunoe.cluster.v1.ClusterService/SetLeaderSite";
 const BACKUP: &str = "/eunoe.cluster.v1.ClusterService/CreateBackup";
 const BACKUPS: &str = "/eunoe.cluster.v1.ClusterService/ListBackups";
 const DRILL: &str = "/eunoe.cluster.v1.ClusterService/DrillRestore";
@@ -248,6 +249,8 @@ fn sites(rows: &mut Rows) {
         &beyond,
         "distance_km",
     );
+    let long = SetLeaderSiteRequest { site: "x".repeat(61) };
+    rows.invalid("a site that is too long", LEADER_SITE, &long, "site");
 }
 
 /// Adds rows for confirmations of a time that is not the nodes'.

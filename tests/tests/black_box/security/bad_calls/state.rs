@@ -184,6 +184,7 @@ impl View<'_> {
 
 /// Reduces a status to the membership, the epoch and the version.
 fn members(mut status: GetStatusResponse) -> Vec<u8> {
+    status.links.clear();
     for group in &mut status.groups {
         group.term = 0;
         group.last_log = 0;
@@ -199,6 +200,7 @@ fn members(mut status: GetStatusResponse) -> Vec<u8> {
         node.reachable = false;
         node.lease_left_ms = None;
         node.load = None;
+        node.sync_time_us = None;
         node.disk_headroom_bytes = None;
         node.issuer_left_seconds = None;
     }

@@ -25,7 +25,7 @@ const WINDOW: Duration = Duration::from_secs(11);
 
 /// The jobs that read only what is due, by module and function.
 const JOBS: &str = "\
-    LocalReplicas::follow LocalReplicas::follow_table Node::unseal addresses::follow_configuration audit_trail::anchor \
+    LocalReplicas::follow LocalReplicas::follow_table addresses::follow_configuration audit_trail::anchor \
     balancer::balance bootstrap::bootstrap_realm custodian::destroy_old_roots custodian::sweep_keyring \
     disk::probe_others disk::watch drain::step_down_while_suspended driver::drive egress::report_egress \
     expiry::expire_periodically first_share_keys::record flush::run index::run jobs::run keeper::keep_time \
@@ -33,8 +33,8 @@ const JOBS: &str = "\
     members::follow_table node::unseal_unless_rolled_back obsolete_tables::free placement::follow_members presence::run \
     purge::purge readiness::watch reload::poll_files removed::watch \
     report::report_destination resume::resume_changes screen::run send::announce_quarantines \
-    send::report_findings services::report_health split::follow_table step_down::probe_voters \
-    step_down::step_down_while_outranked tasks::report tls_key::follow_keys upload_gc::drop_stale_uploads \
+    send::report_findings services::report_health split::follow_table probe::probe_voters \
+    steering::steer_leaders tasks::report tls_key::follow_keys upload_gc::drop_stale_uploads \
     verify::verify_attempts version::raise_version";
 
 /// The jobs and calls whose cost grows, and why (docs/design/scale.md#what-reads-everything).
