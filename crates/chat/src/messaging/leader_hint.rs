@@ -2,7 +2,7 @@
 //! time.
 
 use eunoe_core::control;
-use eunoe_types::ConversationId;
+use eunoe_types::{ConversationId, NodeId};
 
 use super::ChatService;
 
@@ -10,9 +10,26 @@ impl ChatService {
     /// Returns the client address of the leader of a conversation's group. `None` if this node is the leader
     /// or no leader is known.
     pub fn leader_hint(&self, conversation: &ConversationId) -> Option<String> {
-        let groups = &self.context.groups;
-        let leader = groups.of(conversation).other_leader()?;
-        let row = groups.control().with_view(|view| control::node(view, leader));
+        self.client_address(self.context.groups.of(conversation).other_leader()?)
+    }
+
+    /// Like [`Self::leader_hint`], but only if the leader is not `known`, which it then updates.
+    pub(super) fn new_leader_hint(
+        &self,
+        conversation: &ConversationId,
+        known: &mut Option<NodeId>,
+    ) -> Option<String> {
+        let leader = self.context.groups.of(conversation).other_leader();
+        let is_new = std::mem::replace(known, leader) != leader;
+        self.client_address(leader.filter(|_| is_new)?)
+    }
+
+    fn client_address(&self, node: NodeId) -> Option<String> {
+        let row = self
+            .context
+            .groups
+            .control()
+            .with_view(|view| control::node(view, node));
         Some(row.ok()?.ok()??.client_address)
     }
 }

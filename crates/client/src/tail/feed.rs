@@ -54,7 +54,7 @@ struct Entry {
     /// Boxed, because few subscriptions are being retried at any time.
     attempts: Option<Box<Attempts>>,
     avoid: Option<usize>,
-    /// Whether it has followed a leader hint since it last failed while running.
+    /// Whether it has followed a leader hint since the leader changed, or since it last failed while running.
     has_moved: bool,
 }
 
@@ -263,6 +263,10 @@ impl Feed {
             seat.is_answered = true;
             self.routes[node].unanswered -= 1;
             self.note_leader(id, event.id, &event.leader);
+        } else if !event.leader.is_empty() {
+            // A node names a later leader only once, so following it cannot go in circles.
+            entry.has_moved = false;
+            self.note_leader(id, event.id, &event.leader);
         }
         if matches!(delivery, Some(TailEvent::Closed(_))) {
             self.unsubscribe(id);
@@ -270,7 +274,7 @@ impl Feed {
         Some((id, delivery?))
     }
 
-    /// Learns the leader from a subscription's first event, and prepares to move the subscription there.
+    /// Learns the leader from a subscription's event, and prepares to move the subscription there.
     fn note_leader(&mut self, id: SubscriptionId, wire_id: u64, address: &str) {
         let Some(entry) = self.entries.get_mut(&id) else {
             return;

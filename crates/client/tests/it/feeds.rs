@@ -139,6 +139,30 @@ async fn a_subscription_moves_to_the_leader_and_the_next_starts_there() {
 }
 
 #[tokio::test]
+async fn a_subscription_follows_each_later_leader_from_its_position() {
+    let cluster = Cluster::start(2).await;
+    let client = cluster.client().await;
+    // Connecting took the first turn, so the second node is next.
+    let first = &*cluster.endpoints[1];
+    let second = &*cluster.endpoints[0];
+    let elected = |seq, leader: &str| Step::MessageAfterElection {
+        seq,
+        leader: leader.to_owned(),
+    };
+    *cluster.state.feeds.scripts.lock().unwrap() = vec![
+        vec![Message(1), elected(2, second)],
+        vec![elected(3, first)],
+        vec![Message(4), Close],
+    ];
+    let mut feed = client.feed();
+    let id = subscribe(&mut feed);
+    assert_eq!(drain(&mut feed).await[&id], ["1", "2", "3", "4", "closed"]);
+    let (nodes, starts) = subscribed(&cluster);
+    assert_eq!(nodes, [first, second, first]);
+    assert_eq!(starts[1..], ["position:2", "position:3"]);
+}
+
+#[tokio::test]
 async fn nodes_of_an_older_release_are_skipped_until_none_is_left() {
     let cluster = Cluster::start(3).await;
     let client = cluster.client().await;

@@ -1,43 +1,23 @@
 //! Open calls cannot keep a stopping node from storing its last reads.
 
-use std::fs;
-
-use eunoe_proto::chat::chat_service_client::ChatServiceClient;
 use eunoe_tests::cluster::Cluster;
 use futures::stream::pending;
 use tonic::Status;
-use tonic::codegen::http::Uri;
 use tonic_types::StatusExt as _;
 
+use crate::chat::raw::raw_chat;
 use crate::common::shop::{column, shop};
 use crate::common::tenant::Tenant;
-use crate::security::bad_calls::caller::{Address, Caller, Http, Identity};
 
 const TENANT: &str = "stopped";
 const NODE: u64 = 2;
-
-fn connect(cluster: &Cluster) -> ChatServiceClient<Http> {
-    let tls = cluster.dir().join("tls");
-    let caller = Caller {
-        identity: Some(Identity::of_cluster(&tls, "platform")),
-        ..Caller::default()
-    };
-    let address = Address {
-        endpoint: cluster
-            .context("platform", TENANT, Some(NODE))
-            .endpoints
-            .remove(0),
-        ca: fs::read(tls.join("ca.pem")).unwrap(),
-    };
-    ChatServiceClient::with_origin(caller.connect(&address), Uri::from_static("https://localhost"))
-}
 
 fn reason(status: &Status) -> Option<String> {
     status.get_details_error_info().map(|info| info.reason)
 }
 
 pub(super) async fn idle_streams_end_and_a_stalled_upload_loses_no_read(cluster: &mut Cluster) {
-    let mut chat = connect(cluster);
+    let mut chat = raw_chat(cluster, TENANT, NODE);
     let mut appends = chat.stream_append(pending()).await.unwrap().into_inner();
     let mut tails = chat.tail_conversations(pending()).await.unwrap().into_inner();
     // It lasts until the node closes its connections, after the whole grace period.

@@ -5,9 +5,12 @@ use std::time::Duration;
 
 use eunoe_client::types::ContentState;
 use eunoe_client::{Client, Feed, SubscriptionId, TailEvent, TailStart, input};
+use eunoe_proto::chat::{Subscription, TailConversationRequest, TailConversationsRequest};
 use eunoe_tests::cluster::{Cluster, Setup, connect};
 use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
+use futures::{StreamExt as _, stream};
 
+use super::raw::raw_chat;
 use crate::common::tenant::Tenant;
 use crate::erasure::{PURPOSE, TENANT, append_text, erase, read_conversation, subject, visitor};
 use crate::rights::start_cluster;
@@ -323,6 +326,59 @@ async fn a_shared_decryption_serves_each_subscriber_only_what_its_purpose_permit
                 "{}",
                 purposes[&subscription]
             );
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_first_event_after_a_change_of_leader_names_the_new_one() {
+    let cluster = Cluster::start().await;
+    cluster.until_newest_version(1).await;
+    let client = cluster.client(TENANT).await;
+    let id = create(&client, "anna").await;
+    let lead = async |node: u64| {
+        let row = cluster.status_of(1).await.nodes.remove(node as usize - 1);
+        cluster
+            .operator_of(1)
+            .await
+            .cluster()
+            .set_leader_site(&row.site)
+            .await
+            .unwrap();
+        until_true("the node leads all groups", async || {
+            let groups = cluster.status_of(1).await.groups;
+            groups.iter().all(|group| group.leader == Some(node))
+        })
+        .await;
+        row.client_address
+    };
+    lead(1).await;
+    let tail = TailConversationRequest {
+        conversation: Some(input::by_id(&id)),
+        purpose: PURPOSE.to_owned(),
+        ..Default::default()
+    };
+    let request = TailConversationsRequest {
+        tenant: TENANT.to_owned(),
+        subscribe: vec![Subscription {
+            id: 1,
+            tail: Some(tail),
+        }],
+        ..Default::default()
+    };
+    let mut chat = raw_chat(&cluster, TENANT, 1);
+    let responses = chat
+        .tail_conversations(stream::iter([request]))
+        .await
+        .unwrap()
+        .into_inner();
+    let mut events = responses.flat_map(|response| stream::iter(response.unwrap().events));
+    assert_eq!(events.next().await.unwrap().leader, "");
+    for node in [2, 3] {
+        let address = lead(node).await;
+        for expected in [address.as_str(), ""] {
+            append_text(&client, &id, "anna", "news").await.unwrap();
+            assert_eq!(events.next().await.unwrap().leader, expected);
         }
     }
 }

@@ -8,6 +8,7 @@ mod feeds;
 mod import;
 mod json;
 mod own_writes;
+pub(crate) mod raw;
 mod revisions;
 mod tail_and_typing;
 mod threads;

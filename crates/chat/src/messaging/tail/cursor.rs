@@ -10,7 +10,7 @@ use eunoe_core::data::{
     ParticipantRow, ParticipantsOf, ReadLimit, RevisionState, Sight,
 };
 use eunoe_raft::Moment;
-use eunoe_types::{Kid, Seq, TimeMs};
+use eunoe_types::{Kid, NodeId, Seq, TimeMs};
 
 use super::guard::Watched;
 use super::hub::{Listener, TypingNotice};
@@ -41,6 +41,8 @@ pub(super) struct Cursor {
     pub(super) has_unsent: bool,
     /// The conversation's keys that were fenced at the start, and that a cancellation may reinstate.
     pub(super) fenced: Vec<Kid>,
+    /// The leader of the conversation's group at the last event, if that was another node.
+    pub(super) other_leader: Option<NodeId>,
     pub(super) listener: Listener,
     pub(super) _following: Following,
 }

@@ -37,7 +37,8 @@ pub struct FeedEvent {
     pub id: u64,
     /// The event, or the error that ends the subscription.
     pub item: TailItem,
-    /// With the first event: the client address of the group's leader, if that is another node.
+    /// With the first event, and the first after a change of leader: the client address of the group's leader, if that
+    /// is another node.
     pub leader: Option<String>,
 }
 
@@ -279,22 +280,17 @@ impl Feed {
         Ok(())
     }
 
-    fn add(&mut self, id: u64, (cursor, first): Opened) {
+    fn add(&mut self, id: u64, (mut cursor, first): Opened) {
         let position = match cursor.position(&self.subscriber) {
             Ok(position) => position,
             Err(error) => return self.queued.push(Queued::Refused(id, error)),
         };
-        let chat = &self.subscriber.chat;
-        let conversation = cursor.subscription.watched.conversation().id;
-        let mut leader = (!self.is_single)
-            .then(|| chat.leader_hint(&conversation))
-            .flatten();
+        let start = self.queued.len();
         for event in first {
-            let item = Ok((event, position));
-            let leader = leader.take();
-            let subscription = Arc::clone(&cursor.subscription);
-            self.queued
-                .push(Queued::Guarded(subscription, FeedEvent { id, item, leader }));
+            self.queued.push(Queued::of(&cursor, Ok((event, position))));
+        }
+        if !self.is_single {
+            name_new_leader(&self.subscriber.chat, &mut cursor, &mut self.queued[start..]);
         }
         cursor.subscription.signal.wake();
         self.cursors.insert(id, cursor);
@@ -321,6 +317,7 @@ impl Feed {
             };
             let is_last = matches!(rows, Unsent::Closed(_));
             let subscription = Arc::clone(&cursor.subscription);
+            let start = self.queued.len();
             let emit = |event, position| {
                 let event = FeedEvent::new(id, Ok((event, position)));
                 self.queued
@@ -328,7 +325,8 @@ impl Feed {
             };
             match cursor.decrypt(&self.subscriber, rows, emit).await {
                 Ok(()) if is_last => drop(self.cursors.remove(&id)),
-                Ok(()) => {}
+                Ok(()) if self.is_single => {}
+                Ok(()) => name_new_leader(&self.subscriber.chat, cursor, &mut self.queued[start..]),
                 Err(error) => self.fail(id, error),
             }
         }
@@ -408,6 +406,14 @@ impl Feed {
         let failed = self.cursors.remove(&id);
         self.queued
             .extend(failed.map(|cursor| Queued::of(&cursor, Err(error))));
+    }
+}
+
+/// Names the leader in the first of a subscription's `events`, unless an earlier event has named the same one.
+fn name_new_leader(chat: &ChatService, cursor: &mut Cursor, events: &mut [Queued]) {
+    if let Some(Queued::Guarded(_, event)) = events.first_mut() {
+        let conversation = cursor.subscription.watched.conversation().id;
+        event.leader = chat.new_leader_hint(&conversation, &mut cursor.other_leader);
     }
 }
 

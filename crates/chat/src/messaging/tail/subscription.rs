@@ -193,6 +193,7 @@ impl Subscriber {
             revision: position.map_or(revisions, |at| at.revision),
             caught_up: None,
             has_unsent: false,
+            other_leader: None,
             listener,
             _following: following,
         };

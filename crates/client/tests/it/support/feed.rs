@@ -16,6 +16,11 @@ use super::service::{Chat, rpc_status, start_of};
 /// What a node does next for a subscription.
 pub(crate) enum Step {
     Message(u64),
+    /// A message whose event names a new leader.
+    MessageAfterElection {
+        seq: u64,
+        leader: String,
+    },
     /// Ends the subscription.
     Fail(Status),
     /// Ends the stream.
@@ -68,11 +73,16 @@ fn play(chat: &Chat, subscription: Subscription) -> Vec<Answer> {
             position,
         })
     };
+    let message = |seq| tail(Event::Message(message_with_seq(seq)), format!("position:{seq}"));
     let heartbeat = tail(Event::Heartbeat(Heartbeat::default()), String::new());
     let mut answers = vec![Ok(answer(heartbeat, chat.record_served().unwrap_or_default()))];
     for step in script.unwrap_or_else(|| vec![Step::Close]) {
         let outcome = match step {
-            Step::Message(seq) => tail(Event::Message(message_with_seq(seq)), format!("position:{seq}")),
+            Step::Message(seq) => message(seq),
+            Step::MessageAfterElection { seq, leader } => {
+                answers.push(Ok(answer(message(seq), leader)));
+                continue;
+            }
             Step::Fail(status) => Outcome::Error(rpc_status(&status)),
             Step::Close => tail(Event::Closed(ConversationClosed::default()), String::new()),
             Step::Break => {
