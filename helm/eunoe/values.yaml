@@ -29,6 +29,10 @@ replicas:
   # How long a node may be down before its replicas are rebuilt. null keeps the cluster's choice, at first 900.
   replaceAfterSeconds: null
 
+# The country, place or facility whose voters should lead, such as `de/fra`: usually where the chat platform runs. With
+# "", the cluster chooses. null keeps what `eunoe cluster set-leader-site` has set.
+leaderSite: null
+
 # Ids, no longer in `nodes`, that will never run again. They are removed without their attestation.
 lostNodes: []
 

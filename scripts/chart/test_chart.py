@@ -51,7 +51,7 @@ class Chart(ChartTest):
     def test_values_of_an_older_chart_get_the_safe_defaults(self) -> None:
         absent: Object = dict.fromkeys(["residency", "hooks", "service", "serviceAccount", "affinity", "grafana"])
         absent |= dict.fromkeys(["automation", "certManager", "clients", "backup", "restore", "lostNodes"])
-        absent |= dict.fromkeys(["replicas", "console", "identity"])
+        absent |= dict.fromkeys(["replicas", "leaderSite", "console", "identity"])
         objects = render(release(), **absent)
         self.assertEqual(pod(objects), pod(render()))
         self.assertIn("Job/chats-1-check", objects)
@@ -204,6 +204,14 @@ class Chart(ChartTest):
         self.assertNotIn("CronJob/chats-renewal", objects)
         self.assertIn("CronJob/chats-renewal", render(**ISSUED))
         self.assertNotIn("realm", objects["ConfigMap/chats"]["data"]["node-1.toml"])
+
+    def test_leader_site(self) -> None:
+        nodes = [{"id": 1, "site": "de/fra/fra1"}, {"id": 2, "site": "nl/ams/ams1"}, {"id": 3, "site": "fr/par/par1"}]
+        for site in ["nl", "nl/ams", "nl/ams/ams1", ""]:
+            self.assertEqual(jobs_input(render(realm="", nodes=nodes, leaderSite=site))["leaderSite"], site)
+        self.assertNotIn("leaderSite", jobs_input(render(**ISSUED)))
+        self.refuses("no entry of nodes is at that site", realm="", nodes=nodes, leaderSite="nl/am")
+        self.refuses("automation.operatorSecret", leaderSite="de")
 
     def test_replicas(self) -> None:
         nine = [{"id": number, "site": "de/fra/fra1"} for number in range(1, 10)]

@@ -7,6 +7,7 @@ mod credentials;
 mod health;
 mod issuer;
 mod key_change;
+mod leader_site;
 mod manager;
 mod membership;
 mod plan;

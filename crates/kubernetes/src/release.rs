@@ -33,6 +33,8 @@ pub(super) struct Release {
     /// The authorities that nodes and clients trust, in PEM. If it is empty, they trust their Secrets' `ca.crt`.
     pub(super) trust_bundle: String,
     pub(super) replicas: Option<Replicas>,
+    /// Empty to let the cluster choose, and `None` to keep what an operator has set.
+    pub(super) leader_site: Option<String>,
     pub(super) storage_size: String,
     pub(super) step_timeout_seconds: u64,
 }

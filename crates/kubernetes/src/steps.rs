@@ -13,7 +13,8 @@ use super::manager::Manager;
 use super::wait::{self, Poll};
 use super::workloads::{self, Workloads};
 use super::{
-    credentials, health, key_change, membership, plan, pruning, removal, replicas, rollout, volumes,
+    credentials, health, key_change, leader_site, membership, plan, pruning, removal, replicas, rollout,
+    volumes,
 };
 
 /// Changes no running node, except that it renews certificates that are due.
@@ -126,6 +127,7 @@ pub(super) async fn finish(mut manager: Manager) -> Result<(), Failure> {
         let client = manager.operator(&members).await?;
         Box::pin(key_change::change_node_keys(&mut manager, &client.cluster())).await?;
         replicas::set(&manager, &client.cluster()).await?;
+        leader_site::set(&manager, &client.cluster()).await?;
         membership::settle(&manager, &members).await?;
     }
     pruning::prevent(&manager).await?;

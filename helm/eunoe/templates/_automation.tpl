@@ -51,6 +51,7 @@ argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
 {{- $_ := set $release "operatorKeyGeneration" ($automation.operatorKeyGeneration | default 0) }}
 {{- with (.Values.certManager).trustBundle }}{{ $_ := set $release "trustBundle" . }}{{ end }}
 {{- if (.Values.replicas).count }}{{ $_ := set $release "replicas" .Values.replicas }}{{ end }}
+{{- if kindIs "string" .Values.leaderSite }}{{ $_ := set $release "leaderSite" .Values.leaderSite }}{{ end }}
 {{- $_ := set $release "storageSize" .Values.storage.size }}
 {{- $_ := set $release "stepTimeoutSeconds" ($automation.stepTimeoutSeconds | default 240) }}
 {{- with (.Values.certManager).issuerRef }}{{ $_ := set $release "issuerRef" . }}{{ end }}

@@ -37,6 +37,16 @@
 {{- if and (or $old (.Values.backup).schedule) (not (regexMatch `(?m)^\s*\[\s*backup\b` (.Values.config | default ""))) }}
   {{- fail "restore and backup.schedule need a [backup] table in config" }}
 {{- end }}
+{{- with .Values.leaderSite }}
+  {{- if not $operator }}
+    {{- fail "leaderSite needs automation and, with your own certificates, automation.operatorSecret" }}
+  {{- end }}
+  {{- $hasNode := false }}
+  {{- range $.Values.nodes }}
+    {{- if hasPrefix (printf "%s/" $.Values.leaderSite) (printf "%s/" .site) }}{{ $hasNode = true }}{{ end }}
+  {{- end }}
+  {{- if not $hasNode }}{{ fail (printf "leaderSite is %s, but no entry of nodes is at that site" .) }}{{ end }}
+{{- end }}
 {{- $replicas := (.Values.replicas).count | default 0 | int }}
 {{- if gt $replicas (len .Values.nodes) }}
   {{- fail (printf "replicas.count is %d, so nodes needs at least as many entries" $replicas) }}
