@@ -12,6 +12,7 @@ use std::time::Instant;
 
 use clap::Parser;
 use eunoe_sim::world::coverage::Coverage;
+use eunoe_sim::world::faults::links::{Trouble, outlast};
 use eunoe_sim::world::faults::rollback::{Rollback, roll_back};
 use eunoe_sim::world::moves::losses::{ok_to_stop, stop_and_lose};
 use eunoe_sim::world::moves::recoveries::lose_and_recover;
@@ -60,6 +61,9 @@ struct Arguments {
     /// Recover a group that has lost two replicas instead.
     #[arg(long, conflicts_with_all = ["model", "rollbacks", "losses"])]
     recoveries: bool,
+    /// Make links slow, lossy, one-way or flapping instead, and disks slow.
+    #[arg(long, conflicts_with_all = ["model", "rollbacks", "losses", "recoveries"])]
+    links: bool,
     /// Print each seed's trace and client history.
     #[arg(long)]
     trace: bool,
@@ -80,6 +84,7 @@ fn run_seed(seed: u64, arguments: &Arguments, options: Options, coverage: &Cover
     match arguments.model {
         true => Vec::from_iter(model::check(seed, options).err()),
         false if arguments.losses => Vec::from_iter(stop_and_lose(seed, ok_to_stop).err()),
+        false if arguments.links => Vec::from_iter(outlast(seed, Trouble::of(seed), options).err()),
         false if arguments.recoveries => Vec::from_iter(lose_and_recover(seed).err()),
         false if arguments.rollbacks => {
             Vec::from_iter(roll_back(seed, Rollback::ALL[seed as usize % Rollback::ALL.len()]).err())
@@ -142,7 +147,12 @@ fn main() -> ExitCode {
     let missing = coverage.missing(arguments.moves || arguments.splits, arguments.splits);
     let seconds = started.elapsed().as_secs_f64();
     let ran = next.load(Ordering::Relaxed).min(end) - arguments.first;
-    if !arguments.model && !arguments.rollbacks && !arguments.losses && !arguments.recoveries {
+    if !arguments.model
+        && !arguments.rollbacks
+        && !arguments.losses
+        && !arguments.recoveries
+        && !arguments.links
+    {
         println!("{coverage}");
     }
     println!(

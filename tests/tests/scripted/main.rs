@@ -11,6 +11,7 @@ mod common;
 mod desk;
 mod erasure;
 mod faults;
+mod links;
 mod rights;
 
 use cluster::Cluster;

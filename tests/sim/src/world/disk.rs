@@ -37,6 +37,8 @@ pub(super) struct Disk {
     pub(super) is_copy: bool,
     /// Whether syncs are slow.
     pub(super) slow: bool,
+    /// The time that every sync takes in addition.
+    pub(super) sync_delay: Micros,
     /// When the sync in progress completes, and how many calls it covers.
     sync: Option<(Micros, usize)>,
 }
@@ -94,6 +96,7 @@ impl Disk {
             rollbacks: MemRollbacks::default(),
             is_copy: false,
             slow: false,
+            sync_delay: 0,
             sync: None,
         }
     }
@@ -112,6 +115,7 @@ impl Disk {
             rollbacks: MemRollbacks(Arc::new(self.rollbacks.read()?.into())),
             is_copy: true,
             slow: false,
+            sync_delay: 0,
             sync: None,
         })
     }
@@ -123,7 +127,8 @@ impl Disk {
         }
         if self.sync.is_none() && self.log.waiting() > 0 {
             let longest = if self.slow { SLOW_SYNC_MAX } else { SYNC_MAX };
-            self.sync = Some((now + random.random_range(0..=longest), self.log.waiting()));
+            let due = now + self.sync_delay + random.random_range(0..=longest);
+            self.sync = Some((due, self.log.waiting()));
         }
     }
 

@@ -134,6 +134,11 @@ impl World {
 
     /// Creates and starts the bootstrap nodes.
     fn bootstrap(&mut self) {
+        self.bootstrap_with(|_| {});
+    }
+
+    /// Likewise, and changes the settings of each before its start.
+    fn bootstrap_with(&mut self, configure: impl Fn(&mut Node)) {
         let bootstrap_nodes: Vec<NodeId> = (1..=BOOTSTRAP_NODES).map(NodeId).collect();
         for id in &bootstrap_nodes {
             let disk = self.disk_of(*id);
@@ -150,6 +155,7 @@ impl World {
         };
         self.net.set_process(CLIENTS, Some(clients));
         for node in 0..self.nodes.len() {
+            configure(&mut self.nodes[node]);
             self.start(node);
         }
     }

@@ -100,6 +100,18 @@ pub(super) const NORMAL_CONDITIONS: LinkConditions = LinkConditions {
     lost_one_in: 0,
 };
 
+/// How slow and lossy a link is in one direction, in addition to the [`LinkConditions`] of all.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Path {
+    pub(super) delay: Micros,
+    /// The share of transmissions that are lost, in percent. As in TCP, they are repeated.
+    pub(super) loss_percent: u32,
+}
+
+/// How long TCP waits before its first retransmission. Each further wait is twice as long.
+const RETRANSMISSION_DELAY: Micros = 200_000;
+const RETRANSMISSIONS_MAX: u32 = 6;
+
 struct Packet {
     from: Host,
     to: Host,
@@ -113,8 +125,7 @@ struct State {
     random: SmallRng,
     conditions: LinkConditions,
     links: BTreeMap<(Host, Host), Link>,
-    /// The delay that a link adds to that of the conditions.
-    delays: BTreeMap<(Host, Host), Micros>,
+    paths: BTreeMap<(Host, Host), Path>,
     /// The host that other nodes cannot call.
     uncallable: Option<(Host, Blocked)>,
     processes: BTreeMap<Host, Process>,
@@ -139,7 +150,7 @@ impl Net {
             random: SmallRng::seed_from_u64(seed),
             conditions: NORMAL_CONDITIONS,
             links: BTreeMap::new(),
-            delays: BTreeMap::new(),
+            paths: BTreeMap::new(),
             uncallable: None,
             processes: BTreeMap::new(),
             in_flight: BTreeMap::new(),
@@ -208,9 +219,9 @@ impl Net {
         self.lock().conditions = conditions;
     }
 
-    /// Delays the packets that are sent from now on over a link, in one direction.
-    pub(super) fn set_delay(&self, from: Host, to: Host, delay: Micros) {
-        self.lock().delays.insert((from, to), delay);
+    /// Sets the path of the packets that are sent from now on over a link, in one direction.
+    pub(super) fn set_path(&self, from: Host, to: Host, path: Path) {
+        self.lock().paths.insert((from, to), path);
     }
 
     /// Sets a link in one direction.
@@ -323,7 +334,11 @@ impl State {
     }
 
     fn delay(&mut self, from: Host, to: Host) -> Micros {
-        self.random_delay() + self.delays.get(&(from, to)).copied().unwrap_or_default()
+        let path = self.paths.get(&(from, to)).copied().unwrap_or_default();
+        let is_lost = |_: &u32| path.loss_percent > 0 && self.random.random_ratio(path.loss_percent, 100);
+        let lost = (0..RETRANSMISSIONS_MAX).take_while(is_lost);
+        let waits: Micros = lost.map(|attempt| RETRANSMISSION_DELAY << attempt).sum();
+        self.random_delay() + path.delay + waits
     }
 
     fn random_delay(&mut self) -> Micros {

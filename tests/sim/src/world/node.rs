@@ -33,6 +33,8 @@ pub(super) struct Node {
     pub(super) id: NodeId,
     /// Its configuration.
     pub(super) config: Config,
+    /// Its Raft settings, unless it has a server.
+    pub(super) raft: RaftConfig,
     /// Its disk, which outlives its processes.
     pub(super) disk: Disk,
     /// The time until which it is paused.
@@ -78,6 +80,7 @@ impl Node {
         Self {
             id: config.node_id,
             config,
+            raft: settings::raft(),
             disk,
             paused: None,
             server: None,
@@ -133,7 +136,7 @@ impl Node {
                 settings::runtime_with_sockets(),
                 (server.raft_config)(&self.config),
             ),
-            None => (settings::runtime(), settings::raft()),
+            None => (settings::runtime(), self.raft.clone()),
         };
         let links = Arc::new(Links::new(net.clone(), self.id));
         let initialised = Arc::clone(&self.disk.initialised);

@@ -16,7 +16,7 @@ use futures::stream::FuturesUnordered;
 use tokio::time::{sleep, timeout};
 
 use super::disk::Crash;
-use super::net::{Host, Link};
+use super::net::{Host, Link, Path};
 use super::node::Node;
 pub use super::node::Server;
 use super::run::{BOOTSTRAP_MAX, Options};
@@ -92,8 +92,22 @@ impl Controls {
     /// Sets how long packets take from one node to another. The other direction has its own delay.
     pub async fn set_delay(&self, from: u64, to: u64, delay: Duration) {
         let delay = u64::try_from(delay.as_micros()).expect("the delay fits a clock");
-        self.with_world(move |world| world.net.set_delay(world.host_of(from), world.host_of(to), delay))
+        let path = Path {
+            delay,
+            loss_percent: 0,
+        };
+        self.with_world(move |world| world.net.set_path(world.host_of(from), world.host_of(to), path))
             .await;
+    }
+
+    /// Adds this time to each sync of a node's log.
+    pub async fn set_sync_delay(&self, node: u64, delay: Duration) {
+        let delay = u64::try_from(delay.as_micros()).expect("the delay fits a clock");
+        self.with_world(move |world| {
+            let index = world.index_of(NodeId(node));
+            world.nodes[index].disk.sync_delay = delay;
+        })
+        .await;
     }
 
     /// Drops all packets from one node to another. Clients still reach both.

@@ -160,7 +160,7 @@ impl World {
     }
 
     /// Creates a client that calls only this node.
-    fn client_of(&mut self, node: usize) -> Workload {
+    pub(super) fn client_of(&mut self, node: usize) -> Workload {
         let caller = self.caller(CLIENTS + 5);
         let nodes = vec![self.callable_nodes()[node]];
         Workload::new(caller, self.random.random(), nodes, Arc::default())

@@ -6,6 +6,7 @@ pub mod failpoints;
 pub(crate) mod injected_bugs;
 pub mod interrupted_changes;
 mod late_cancellation;
+pub mod links;
 pub(crate) mod nemesis;
 pub mod rollback;
 pub mod scenarios;

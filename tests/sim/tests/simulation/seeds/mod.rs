@@ -12,6 +12,7 @@ use std::thread;
 use eunoe_node::tolerance::Part;
 use eunoe_sim::world::coverage::{Coverage, Event};
 use eunoe_sim::world::faults::interrupted_changes::{Interruption, interrupted_change};
+use eunoe_sim::world::faults::links::{Trouble, outlast};
 use eunoe_sim::world::faults::rollback::{Rollback, roll_back};
 use eunoe_sim::world::faults::scenarios::half_removed;
 use eunoe_sim::world::faults::unfenced_tail::unfenced_tail;
@@ -270,6 +271,15 @@ fn approved_stops_and_losses_between_repairs_lose_nothing() {
     // Seed 99 found a tolerance that relied on a change of voters which was not committed.
     for seed in [1, 2, 99] {
         assert_eq!(stop_and_lose(seed, ok_to_stop), Ok(()), "seed {seed}");
+    }
+}
+
+#[test]
+fn a_good_majority_serves_and_leaders_change_seldom_whatever_the_other_links_do() {
+    // The last two found a pause in the heartbeats that was too short for an election.
+    for seed in (1..=10).chain([132, 172]) {
+        let result = outlast(seed, Trouble::of(seed), Options::default());
+        assert_eq!(result, Ok(()), "seed {seed}");
     }
 }
 

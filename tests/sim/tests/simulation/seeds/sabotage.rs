@@ -183,3 +183,33 @@ fn a_stale_status_is_found() {
 fn an_ignored_pin_is_found() {
     assert_breach_detected(Sabotage::IgnoredPin, Breach::HeldKeyErased);
 }
+
+fn assert_trouble_reveals(sabotage: Sabotage, trouble: Trouble, violation: &str) {
+    let options = Options {
+        sabotage: Some(sabotage),
+        ..narrow()
+    };
+    let found = (1..=30).find_map(|seed| outlast(seed, trouble, options).err());
+    assert!(
+        found.as_ref().is_some_and(|it| it.starts_with(violation)),
+        "{found:?}"
+    );
+}
+
+#[test]
+fn a_heartbeat_timeout_that_assumes_a_short_link_is_found() {
+    assert_trouble_reveals(
+        Sabotage::ShortHeartbeatTimeout,
+        Trouble::AllSlow,
+        "no write succeeded",
+    );
+}
+
+#[test]
+fn a_leader_that_returns_without_a_rest_is_found() {
+    assert_trouble_reveals(
+        Sabotage::RestlessLeader,
+        Trouble::Flapping,
+        "the leadership flapped",
+    );
+}
