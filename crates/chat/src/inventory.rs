@@ -243,6 +243,7 @@ impl Value {
             | C::Journal
             | C::TenantName
             | C::Usage
+            | C::FormerReference
             | C::ImportedLine
             | C::Update
             | C::Unused => None,

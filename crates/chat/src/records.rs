@@ -13,8 +13,10 @@ use eunoe_cluster::groups::{DataGroup, Groups, SubmitError, wait_changed};
 use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, RightsAction, RightsCommand, WriteRecords};
 use eunoe_core::data::{self, Operation, RecordOf, RecordsUnder};
-use eunoe_core::record::{self, Expected, RecordName, RecordWrite, Sealed, StoredRecord, Written};
-use eunoe_crypto::{Entropy as _, KeyRefs, RecordAad, open, seal};
+use eunoe_core::record::{
+    self, Collection, Expected, RecordName, RecordWrite, Sealed, StoredRecord, Written,
+};
+use eunoe_crypto::{ContentKey, Entropy as _, KeyRefs, RecordAad, open, seal};
 use eunoe_types::{ConversationId, ErrorCode, Fault, GroupId, Kid, Retry, limits};
 use prost::Message;
 use tokio::time::Instant;
@@ -272,14 +274,39 @@ impl<'a> Records<'a> {
         self.decrypt(RecordName::clone(name), stored)
     }
 
+    /// Returns whether a person's status has a restriction, even if their key is fenced. That erasure may be cancelled,
+    /// so the restriction still keeps their data. Nothing else of the status leaves this function.
+    pub fn has_restriction_despite_fence(self, person: Kid) -> ApiResult<bool> {
+        let name = RecordName::new(Collection::Status, person, []);
+        let Some(stored) = self
+            .groups
+            .control()
+            .with_view(|view| record::get(view, &name))??
+        else {
+            return Ok(false);
+        };
+        let Some(key) = self.keys.content_key_despite_fence(&stored.sealed.refs)? else {
+            return Ok(false);
+        };
+        let status = self.decrypt_with::<eunoe_proto::record::Status>(&key, name, stored)?;
+        Ok(status.value.restriction.is_some())
+    }
+
     fn decrypt<T: Message + Default>(
         self,
         name: RecordName,
-        StoredRecord { sealed, written }: StoredRecord,
+        stored: StoredRecord,
     ) -> ApiResult<Option<Opened<T>>> {
-        let Some(key) = self.keys.content_key(&sealed.refs)? else {
-            return Ok(None);
-        };
+        let key = self.keys.content_key(&stored.sealed.refs)?;
+        key.map(|key| self.decrypt_with(&key, name, stored)).transpose()
+    }
+
+    fn decrypt_with<T: Message + Default>(
+        self,
+        key: &ContentKey,
+        name: RecordName,
+        StoredRecord { sealed, written }: StoredRecord,
+    ) -> ApiResult<Opened<T>> {
         let aad = RecordAad {
             realm: self.keys.unsealed()?.realm(),
             name: &name.key(),
@@ -289,15 +316,15 @@ impl<'a> Records<'a> {
             Some(group) => ApiError::from(group.damaged(Fault::broken(what))),
             None => Fault::broken(what).into(),
         };
-        let content = open(&key, &aad, &sealed.envelope).map_err(|_| damaged("a record does not decrypt"))?;
+        let content = open(key, &aad, &sealed.envelope).map_err(|_| damaged("a record does not decrypt"))?;
         let value = T::decode(content.expose()).map_err(|_| damaged("a record does not decode"))?;
-        Ok(Some(Opened {
+        Ok(Opened {
             name,
             value,
             version: sealed.version,
             refs: sealed.refs,
             written,
-        }))
+        })
     }
 
     /// Encrypts a record under its owner's key and under `keys`, which must include the tenant's.

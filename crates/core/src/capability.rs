@@ -174,6 +174,8 @@ capabilities! {
     18 {
         /// An operator can name the leaders' site, and a manual transfer of leadership holds.
         LeaderChoice,
+        /// A conversation can be marked as having lost its reference.
+        FormerReferences,
     }
 }
 

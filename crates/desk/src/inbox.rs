@@ -3,7 +3,7 @@
 use eunoe_chat::call::caller::{Caller, Reader};
 use eunoe_chat::messaging::page_size::RESPONSE_BYTES_MAX;
 use eunoe_chat::page_token::{decode_cursor, encode_cursor, invalid_token};
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_chat::wire::page_size;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::Place;
@@ -96,11 +96,10 @@ impl DeskService {
         };
         let owners = match (&inbox.reader, &inbox.filter.assignee) {
             (Reader::Tenant, name) if name.is_empty() => vec![tenant],
-            (Reader::Participant(name) | Reader::Visitor(name), _) | (Reader::Tenant, name) => {
-                self.gate
-                    .resolve(&*self.context.known_tenant(tenant_id).await?, name, Reach::Named)?
-                    .in_use
-            }
+            (Reader::Participant(name) | Reader::Visitor(name), _) | (Reader::Tenant, name) => self
+                .gate
+                .resolve(&*self.context.known_tenant(tenant_id).await?, name, Reach::Named)?
+                .without_waiting(Waiting::NotServed),
         };
         let groups = &*self.context.groups;
         let mut activities = Activities::new(groups, &owners, before.map(|(time, id, _)| (time, id)));

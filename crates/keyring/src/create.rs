@@ -8,6 +8,7 @@ use eunoe_crypto::{
 };
 use eunoe_types::{Bucket, ConversationId, Kid, TimeMs};
 
+use crate::unsealed::owner_of_reference;
 use crate::{KeyringError, Tenant, Unsealed};
 
 /// The number of the first generation of every key.
@@ -200,15 +201,22 @@ impl Unsealed {
     fn free_slot(
         &self,
         view: &dyn StateView,
+        kind: KeyKind,
         slots: impl Iterator<Item = Locator>,
     ) -> Result<Result<Locator, Kid>, KeyringError> {
         let mut free = None;
+        let mut kids = Vec::new();
         for slot in slots {
             match self.kid_in_slot(view, slot)? {
-                Some(kid) if self.is_fenced(&kid) => {}
-                Some(in_use) => return Ok(Err(in_use)),
+                Some(kid) => kids.push(kid),
                 None => free = free.or(Some(slot)),
             }
+        }
+        if kind == KeyKind::Conv {
+            kids = Vec::from_iter(owner_of_reference(view, &kids)?);
+        }
+        if let Some(in_use) = kids.into_iter().find(|kid| !self.is_fenced(kid)) {
+            return Ok(Err(in_use));
         }
         free.map(Ok).ok_or(KeyringError::NameTaken)
     }
@@ -227,7 +235,10 @@ impl Unsealed {
         // Read this before searching for a slot, because a key that is reinstated later may have the same
         // name.
         let reinstatements = self.reinstatements();
-        let slot = match slots.map(|slots| self.free_slot(view, slots)).transpose()? {
+        let slot = match slots
+            .map(|slots| self.free_slot(view, spec.kind, slots))
+            .transpose()?
+        {
             Some(Err(in_use)) => return Ok(Err(in_use)),
             Some(Ok(slot)) => Some(slot),
             None => None,

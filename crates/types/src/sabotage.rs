@@ -65,6 +65,8 @@ pub enum Sabotage {
     ShortHeartbeatTimeout,
     /// A node that gave up a group takes it back as soon as its links recover.
     RestlessLeader,
+    /// The restriction of a person whose erasure is waiting keeps none of their data.
+    WaitingCountsAsGone,
 }
 
 /// Whether `fault` is selected. Always false without the feature.

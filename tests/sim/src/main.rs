@@ -64,6 +64,9 @@ struct Arguments {
     /// Make links slow, lossy, one-way or flapping instead, and disks slow.
     #[arg(long, conflicts_with_all = ["model", "rollbacks", "losses", "recoveries"])]
     links: bool,
+    /// Run sequences of rights operations with and without a cancelled erasure instead, and compare them.
+    #[arg(long, conflicts_with_all = ["model", "rollbacks", "losses", "recoveries", "links"])]
+    cancellations: bool,
     /// Print each seed's trace and client history.
     #[arg(long)]
     trace: bool,
@@ -79,11 +82,27 @@ struct Arguments {
     keep_going: bool,
 }
 
+impl Arguments {
+    /// Whether no directed scenario is selected. Only then is there any coverage to report.
+    fn injects_random_faults(&self) -> bool {
+        let scenarios = [
+            self.model,
+            self.rollbacks,
+            self.losses,
+            self.recoveries,
+            self.links,
+            self.cancellations,
+        ];
+        !scenarios.contains(&true)
+    }
+}
+
 /// Runs one seed and returns its violations.
 fn run_seed(seed: u64, arguments: &Arguments, options: Options, coverage: &Coverage) -> Vec<String> {
     match arguments.model {
         true => Vec::from_iter(model::check(seed, options).err()),
         false if arguments.losses => Vec::from_iter(stop_and_lose(seed, ok_to_stop).err()),
+        false if arguments.cancellations => Vec::from_iter(model::cancelled::check(seed, options).err()),
         false if arguments.links => Vec::from_iter(outlast(seed, Trouble::of(seed), options).err()),
         false if arguments.recoveries => Vec::from_iter(lose_and_recover(seed).err()),
         false if arguments.rollbacks => {
@@ -147,12 +166,7 @@ fn main() -> ExitCode {
     let missing = coverage.missing(arguments.moves || arguments.splits, arguments.splits);
     let seconds = started.elapsed().as_secs_f64();
     let ran = next.load(Ordering::Relaxed).min(end) - arguments.first;
-    if !arguments.model
-        && !arguments.rollbacks
-        && !arguments.losses
-        && !arguments.recoveries
-        && !arguments.links
-    {
+    if arguments.injects_random_faults() {
         println!("{coverage}");
     }
     println!(

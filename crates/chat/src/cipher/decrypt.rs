@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::telemetry::metrics;
-use eunoe_core::data::{KeySetRow, MessageRow, Parent, ParticipantKind, ParticipantRow, RevisionState};
+use eunoe_core::data::{
+    ConversationRow, KeySetRow, MessageRow, Parent, ParticipantKind, ParticipantRow, RevisionState,
+};
 use eunoe_crypto::{ContentKey, EditAad, MessageAad, SecretBytes, open};
 use eunoe_types::{ConversationId, Day, Fault, Kid, MessageId, Realm, Seq, TimeMs};
 
@@ -195,6 +197,19 @@ impl Cipher {
             decrypted.map(|content| Ok(Naming::decode(&content).map_err(Fault::from)?))?,
             false,
         ))
+    }
+
+    /// Decrypts a conversation's external reference, if it has one that can be read.
+    pub fn external_ref(
+        &self,
+        id: &ConversationId,
+        row: &Permitted<ConversationRow>,
+    ) -> ApiResult<Option<String>> {
+        let MaybeErased::Ok(content) = self.decrypt_row(id, ROW_CONVERSATION, &row.sealed)? else {
+            return Ok(None);
+        };
+        let naming = Naming::decode(&content).map_err(Fault::from)?;
+        Ok(Some(naming.external_ref).filter(|reference| !reference.is_empty()))
     }
 
     /// Decrypts the references of a conversation's participants.

@@ -8,7 +8,7 @@ use eunoe_types::{ConversationId, Kid};
 
 use super::PolicyGate;
 use crate::call::caller::Reader;
-use crate::storage::reach::Reach;
+use crate::storage::reach::{Reach, Waiting};
 
 /// A person's place in a conversation.
 pub struct Participant {
@@ -65,7 +65,9 @@ impl PolicyGate {
         // The current key is in memory, and is nearly always the only one.
         let mut found = places(group, current, ids).await?;
         if found.iter().any(Option::is_none) {
-            let named = self.resolve(tenant, reference, Reach::Named)?.in_use;
+            let named = self
+                .resolve(tenant, reference, Reach::Named)?
+                .without_waiting(Waiting::NotServed);
             for kid in named.into_iter().filter(|kid| *kid != current) {
                 for (known, other) in found.iter_mut().zip(places(group, kid, ids).await?) {
                     *known = known.take().or(other);

@@ -34,20 +34,19 @@ pub struct Subject {
 impl Subject {
     /// A person who is known only by a key in use.
     pub fn of_key(tenant_id: &TenantId, tenant: Kid, kid: Kid) -> Self {
+        let mut named = PersonKeys::default();
+        named.add(kid);
         Self {
             tenant_id: tenant_id.clone(),
             tenant,
             reference: String::new(),
-            named: PersonKeys {
-                in_use: vec![kid],
-                fenced: Vec::new(),
-            },
+            named,
         }
     }
 
     /// The key for new data, unless nothing is stored about the person.
     pub fn current_key(&self) -> Option<Kid> {
-        self.named.in_use.first().copied()
+        self.named.current()
     }
 
     /// Like [`current_key`](Self::current_key), but fails without one.
@@ -107,8 +106,7 @@ impl PolicyGate {
             let tenant = self.context.known_tenant(&subject.tenant_id).await?;
             subject
                 .named
-                .in_use
-                .push(self.current_or_new_key(&tenant, &subject.reference).await?);
+                .add(self.current_or_new_key(&tenant, &subject.reference).await?);
         }
         Ok(())
     }

@@ -12,7 +12,7 @@ use super::AccessLedger;
 use super::entry::{is_change, is_same_access};
 use super::names::accessor;
 use crate::gate::subject::Subject;
-use crate::storage::reach::Reach;
+use crate::storage::reach::{Reach, Waiting};
 use crate::wire::timestamp;
 
 impl AccessLedger {
@@ -28,7 +28,10 @@ impl AccessLedger {
         let (mut entries, last) = self.summed_entries(owner, after.cloned(), size).await?;
         entries.sort_by_key(|entry| entry.first_ms);
         let tenant = self.context.known_tenant(&subject.tenant_id).await?;
-        let named = self.gate.keys(subject, Reach::Named)?.in_use;
+        let named = self
+            .gate
+            .keys(subject, Reach::Named)?
+            .without_waiting(Waiting::NotServed);
         let mut names = BTreeMap::new();
         let mut page = Vec::new();
         for entry in entries {

@@ -27,7 +27,7 @@ use crate::storage::cache::{CachedConversation, conversation_not_found};
 use crate::storage::content::Naming;
 use crate::storage::encrypted::EncryptedView;
 use crate::storage::naming::ConversationName;
-use crate::storage::reach::Reach;
+use crate::storage::reach::{Reach, Waiting};
 use crate::storage::rejection::rejection_error;
 use crate::storage::version::Version;
 
@@ -188,7 +188,10 @@ impl ChatService {
         self.context.barrier_of_all().await?;
         let rules = self.gate.rules(tenant.key().kid())?;
         rules.permit_tenant(purpose)?;
-        let kids = self.gate.resolve(tenant, subject, Reach::Named)?.in_use;
+        let kids = self
+            .gate
+            .resolve(tenant, subject, Reach::Named)?
+            .without_waiting(Waiting::NotServed);
         let kid = *kids
             .first()
             .ok_or_else(|| ApiError::not_found("subject", "no such subject"))?;

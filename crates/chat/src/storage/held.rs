@@ -39,7 +39,7 @@ pub async fn is_held(groups: &Groups, tenant: Kid, id: &ConversationId) -> ApiRe
 }
 
 /// Returns a conversation's own key, its participants' and those of its content.
-pub(super) async fn keys_of(groups: &Groups, id: &ConversationId) -> ApiResult<BTreeSet<Kid>> {
+pub async fn keys_of(groups: &Groups, id: &ConversationId) -> ApiResult<BTreeSet<Kid>> {
     let mut kids = BTreeSet::from([id.kid()]);
     let mut known = Some(KeyCounts::default());
     while let Some(counts) = known {

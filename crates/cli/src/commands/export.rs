@@ -66,6 +66,12 @@ pub(crate) async fn run(global: &Global, arguments: ExportArgs) -> Result<(), Fa
             "recent reads may be missing: a node did not confirm storing its own",
         );
     }
+    if counts.waiting_erasures > 0 {
+        output::warn(
+            global.output,
+            "some of the person's data is missing: it is being erased, and is kept while that can be cancelled",
+        );
+    }
     let directory = arguments.directory.display().to_string();
     let mut json = json!({
         "directory": directory,
@@ -76,6 +82,9 @@ pub(crate) async fn run(global: &Global, arguments: ExportArgs) -> Result<(), Fa
     });
     if counts.accesses_unconfirmed {
         json["accesses_unconfirmed"] = true.into();
+    }
+    if counts.waiting_erasures > 0 {
+        json["waiting_erasures"] = counts.waiting_erasures.into();
     }
     output::result(global.output, &json, || summary(&counts, &directory))
 }

@@ -46,6 +46,8 @@ pub enum Collection {
     TenantName = 16,
     /// A tenant's quota and measured usage.
     Usage = 17,
+    /// Marks a conversation whose reference has gone to a newer one. Its existence is its only content.
+    FormerReference = 18,
     /// A subject's past or current decision about a purpose.
     Decision = 32,
     /// A notice that a subject was shown.
@@ -96,6 +98,7 @@ impl Collection {
         Self::Journal,
         Self::TenantName,
         Self::Usage,
+        Self::FormerReference,
         Self::Decision,
         Self::NoticeShown,
         Self::Attribute,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use eunoe_chat::call::caller::Reader;
 use eunoe_chat::storage::naming::ConversationName;
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{ChangesAfter, ConversationIdsOf, SearchStart, Viewer};
 use eunoe_types::{ConversationId, ErrorCode, Kid, limits};
@@ -51,11 +51,10 @@ impl Search<'_> {
         };
         let keys = match name {
             "" => vec![tenant],
-            name => {
-                desk.gate
-                    .resolve(&*desk.context.known_tenant(self.tenant_id).await?, name, reach)?
-                    .in_use
-            }
+            name => desk
+                .gate
+                .resolve(&*desk.context.known_tenant(self.tenant_id).await?, name, reach)?
+                .without_waiting(Waiting::NotServed),
         };
         let Some(&owner) = keys.first() else {
             return Ok(None);

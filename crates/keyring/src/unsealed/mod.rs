@@ -14,7 +14,7 @@ use eunoe_crypto::{
     LookupKey, MetaPage, PageId, RootKey, SecretBytes, SecretKey,
 };
 use eunoe_search::SearchIndex;
-use eunoe_types::{ConversationId, Fault, Kid, Realm, TenantId};
+use eunoe_types::{ConversationId, Fault, KeyRef, Kid, Realm, TenantId};
 use quick_cache::sync::Cache;
 
 use crate::error::undecryptable;
@@ -24,6 +24,7 @@ use crate::pages::{Pages, page_name};
 use crate::{HeldKey, KeyringError, KeyringLimits, ScanCache};
 
 pub use names::Tenant;
+pub(crate) use names::owner_of_reference;
 
 /// A conversation's own keys.
 pub struct Conversation {
@@ -278,16 +279,40 @@ impl Unsealed {
                 None => return Ok(None),
             }
         }
-        let mut keys: Vec<_> = Vec::with_capacity(held.len());
-        for (key_ref, held) in &held {
+        let key = self.derive(&held)?.map(Arc::new);
+        if let Some(key) = &key {
+            self.content_keys.insert(refs.clone(), key.clone());
+        }
+        Ok(key)
+    }
+
+    /// Like [`Self::content_key`], even if keys are fenced, and without caching anything. It is only for finding out
+    /// whether fenced data must be kept: nothing that it decrypts may be served.
+    pub fn content_key_despite_fence(
+        &self,
+        view: &dyn StateView,
+        refs: &KeyRefs,
+    ) -> Result<Option<ContentKey>, KeyringError> {
+        let mut held = Vec::new();
+        for key_ref in refs.as_slice() {
+            let Some(record) = self.record(view, key_ref.kid)? else {
+                return Ok(None);
+            };
+            held.push((*key_ref, Arc::new(HeldKey::new(&self.arena, &record)?)));
+        }
+        self.derive(&held)
+    }
+
+    /// Derives a content key, unless one of the generations is gone.
+    fn derive(&self, held: &[(KeyRef, Arc<HeldKey>)]) -> Result<Option<ContentKey>, KeyringError> {
+        let mut keys = Vec::with_capacity(held.len());
+        for (key_ref, held) in held {
             match held.generation(key_ref.generation) {
                 Some(key) => keys.push((*key_ref, &**key)),
                 None => return Ok(None),
             }
         }
-        let key = Arc::new(ContentKey::derive(&self.arena, &keys)?);
-        self.content_keys.insert(refs.clone(), key.clone());
-        Ok(Some(key))
+        Ok(Some(ContentKey::derive(&self.arena, &keys)?))
     }
 
     /// A conversation's own keys. `None` if it does not exist, is fenced or is erased.

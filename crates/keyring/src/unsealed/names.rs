@@ -3,6 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
+use eunoe_core::record::{self, Collection, RecordName};
 use eunoe_core::{StateView, control};
 use eunoe_crypto::{IndexKind, IndexRecord, LeafName, Locator, LocatorKey, LookupKey};
 use eunoe_types::{Bucket, ConversationId, Fault, Kid, TenantId, limits};
@@ -57,6 +58,21 @@ fn name_slots(
     name: &[u8],
 ) -> impl Iterator<Item = Locator> {
     (0..limits::NAME_SLOTS_MAX).map(move |number| locators.locate(kind, tenant, name, number))
+}
+
+/// Returns which of the conversations in the slots of a reference has it: the newest, even if that is fenced. An older
+/// one is in use only after a cancelled erasure, and may be another customer's. It is then marked, so that it does not get
+/// the reference back when the newer one is erased.
+pub(crate) fn owner_of_reference(view: &dyn StateView, kids: &[Kid]) -> Result<Option<Kid>, Fault> {
+    let mut newest = None;
+    for kid in kids {
+        let mark = RecordName::new(Collection::FormerReference, *kid, []);
+        if record::get(view, &mark)?.is_none() {
+            let created = control::key_state(view, kid)?.map(|key| key.created_leaf);
+            newest = newest.max(Some((created, *kid)));
+        }
+    }
+    Ok(newest.map(|(_, kid)| kid))
 }
 
 impl Unsealed {
@@ -163,9 +179,12 @@ impl Unsealed {
         tenant: &Tenant,
         reference: &[u8],
     ) -> Result<Option<ConversationId>, KeyringError> {
-        Ok(self
-            .find(view, tenant.name_slots(IndexKind::ConvRef, reference))?
-            .map(|kid| ConversationId(kid.0)))
+        self.check_epoch(view)?;
+        let mut kids = Vec::new();
+        for slot in tenant.name_slots(IndexKind::ConvRef, reference) {
+            kids.extend(self.kid_in_slot(view, slot)?);
+        }
+        Ok(owner_of_reference(view, &kids)?.map(|kid| ConversationId(kid.0)))
     }
 
     /// Returns whether every slot of a conversation's reference has a key.

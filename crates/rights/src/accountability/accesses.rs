@@ -5,7 +5,7 @@ use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::ledger::entry::ID_BYTES;
 use eunoe_chat::ledger::names::accessor;
 use eunoe_chat::page_token::{decode_cursor, encode_cursor};
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_chat::wire::page_size;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::record::{Collection, RecordName};
@@ -42,7 +42,10 @@ impl AccountabilityService {
         }
         let own = match request.lookups {
             true => vec![subject.tenant],
-            false => self.gate.keys(&subject, Reach::Owned)?.in_use,
+            false => self
+                .gate
+                .keys(&subject, Reach::Owned)?
+                .without_waiting(Waiting::NotServed),
         };
         let mut id = Some(id).filter(|id| !id.is_empty());
         while let Some(kid) = own.get(at).copied() {

@@ -3,7 +3,7 @@
 use eunoe_chat::gate::subject::{ID_BYTES, Subject, TEXT_BYTES_MAX};
 use eunoe_chat::page_token::{decode_token, encode_token};
 use eunoe_chat::records::retry_conflicts;
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_chat::wire::{self, bounded, page_size, stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
@@ -78,7 +78,10 @@ impl CaseService {
             .await?;
         // The case creates a key for any reference, which would hide a wrong one from later calls.
         let subject = self.gate.subject(tenant, "subject", &request.subject).await?;
-        let people = self.gate.keys(&subject, Reach::Owned)?.in_use;
+        let people = self
+            .gate
+            .keys(&subject, Reach::Owned)?
+            .without_waiting(Waiting::NotServed);
         let coverage = Box::pin(survey(&self.context.groups, &people)).await?.coverage;
         let case = retry_conflicts(|| self.try_open_case(tenant, id, &request)).await?;
         Box::pin(self.note_pending_erasure(&subject, id))
@@ -151,7 +154,7 @@ impl CaseService {
     async fn note_pending_erasure(&self, subject: &Subject, case: [u8; 16]) -> ApiResult<()> {
         let erasure = match (
             subject.current_key(),
-            self.gate.keys(subject, Reach::Named)?.fenced.last(),
+            self.gate.keys(subject, Reach::Named)?.waiting().last(),
         ) {
             (Some(kid), _) => deferred_id(&self.context, subject.tenant, kid)?,
             (None, Some(kid)) => fence_of(&self.context, *kid)?
@@ -180,7 +183,7 @@ impl CaseService {
                 || self
                     .gate
                     .keys(&subject, Reach::Named)?
-                    .in_use
+                    .without_waiting(Waiting::NotServed)
                     .contains(&known.subject);
             let is_retry = is_same_person && known.case.kind == request.kind;
             return is_retry

@@ -14,12 +14,12 @@ use eunoe_proto::rights::{
     CaseStep, CaseStepKind, ConfirmIdentityRequest, ConfirmIdentityResponse, GetCaseRequest, GetCaseResponse,
     IdentityMethod,
 };
-use eunoe_types::{Fault, Kid, Role, TenantId};
+use eunoe_types::{ErasureId, Fault, Kid, Role, TenantId};
 use prost::Message as _;
 
 use super::CaseService;
 use super::store::{StoredCase, case_closed};
-use crate::clearance::obstacles::open_cases;
+use crate::clearance::obstacles::{all_cases, open_cases};
 
 /// The number of steps after which a new one replaces the last of its kind.
 const STEPS_MAX: usize = 64;
@@ -198,6 +198,56 @@ impl CaseService {
             step,
         )
         .await
+    }
+
+    /// Returns the erasures that the cases of these people name, each with its case. A closed case counts too.
+    pub(crate) fn erasures_in_cases(
+        &self,
+        tenant: Kid,
+        people: &[Kid],
+    ) -> ApiResult<Vec<(ErasureId, [u8; 16])>> {
+        let mut found = Vec::new();
+        for case in all_cases(self.context.records(), people)? {
+            let Some(stored) = self.read_case(tenant, case)? else {
+                continue;
+            };
+            let steps = steps_of(&stored)?.into_iter().filter_map(|it| it.step);
+            let requests = steps.filter(|step| step.kind() == CaseStepKind::ErasureRequested);
+            let ids = requests.filter_map(|step| id16("erasure_id", &step.erasure_id).ok());
+            found.extend(ids.map(|id| (ErasureId(id), case)));
+        }
+        Ok(found)
+    }
+
+    /// Stores a step of these people's cases that name an erasure. A case that was closed as fulfilled must not hide that
+    /// its erasure never happened.
+    pub(crate) async fn note_in_cases_of_erasure(
+        &self,
+        tenant: Kid,
+        people: &[Kid],
+        erasure: &ErasureId,
+        by: Option<(&TenantId, &Caller)>,
+        step: CaseStep,
+    ) -> ApiResult<()> {
+        let named = self.erasures_in_cases(tenant, people)?.into_iter();
+        let cases = Vec::from_iter(named.filter(|(id, _)| id == erasure).map(|(_, case)| case));
+        self.store_steps(tenant, &cases, by, step).await
+    }
+
+    /// Stores the cancellation of an erasure in the cases that name it.
+    pub(crate) async fn note_cancellation(
+        &self,
+        tenant: Kid,
+        people: &[Kid],
+        erasure: &ErasureId,
+        by: Option<(&TenantId, &Caller)>,
+    ) -> ApiResult<()> {
+        let step = CaseStep {
+            kind: CaseStepKind::ErasureCancelled.into(),
+            erasure_id: erasure.to_string(),
+            ..CaseStep::default()
+        };
+        Box::pin(self.note_in_cases_of_erasure(tenant, people, erasure, by, step)).await
     }
 
     /// Stores a step with its time and actor.

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::unchanged;
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_chat::wire::{id16, stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
@@ -248,7 +248,7 @@ impl CaseService {
             match self
                 .gate
                 .keys(subject, Reach::Named)?
-                .in_use
+                .without_waiting(Waiting::NotServed)
                 .contains(&stored.subject)
             {
                 true => stored.case,
@@ -279,10 +279,12 @@ impl CaseService {
                         &stored.case.subject,
                         Reach::Named,
                     )?
-                    .in_use,
+                    .without_waiting(Waiting::Reconciled),
             );
         }
-        Ok(reach.of(&self.context.groups, &named)?.in_use)
+        Ok(reach
+            .of(&self.context.groups, &named)?
+            .without_waiting(Waiting::Reconciled))
     }
 
     /// Fails unless `id` is empty, or is an open case of a person within a reach.
@@ -295,7 +297,7 @@ impl CaseService {
         let keys = self.gate.keys(subject, reach)?;
         // Once the reference is reused, a fenced key may be another person's.
         let keys = if subject.current_key().is_some() {
-            keys.in_use
+            keys.without_waiting(Waiting::NotServed)
         } else {
             keys.all()
         };

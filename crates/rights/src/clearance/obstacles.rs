@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use eunoe_chat::gate::permit;
 use eunoe_chat::records::Records;
 use eunoe_chat::storage::held;
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{self, Reach, Standing};
 use eunoe_chat::storage::scan::Conversations;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control;
@@ -17,27 +17,35 @@ use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{ConversationId, Fault, KeyKind, Kid, limits};
 
 use super::Clearance;
+use crate::stored::job_name;
 
-/// Returns the ids of the open cases of these keys, also of fenced ones.
-pub(crate) fn open_cases(records: Records<'_>, tenant: Kid, kids: &[Kid]) -> ApiResult<Vec<[u8; 16]>> {
-    let mut open = Vec::new();
+/// Returns the ids of the cases of these keys, also of fenced ones.
+pub(crate) fn all_cases(records: Records<'_>, kids: &[Kid]) -> ApiResult<Vec<[u8; 16]>> {
+    let mut ids = Vec::new();
     for kid in kids {
         let prefix = RecordName::new(Collection::CaseText, *kid, []);
         let mut after = None;
         while let page @ [.., (last, _)] = &records.rows(&prefix, after.as_ref(), limits::PAGE_MAX)?[..] {
-            for id in page
-                .iter()
-                .filter_map(|(name, _)| <[u8; 16]>::try_from(&name.id[..]).ok())
-            {
-                let facts = records.get::<CaseFacts>(&RecordName::new(Collection::Case, tenant, id))?;
-                open.extend(
-                    facts
-                        .and_then(|it| it.value.case)
-                        .filter(|it| it.close_time.is_none())
-                        .map(|_| id),
-                );
-            }
+            ids.extend(
+                page.iter()
+                    .filter_map(|(name, _)| <[u8; 16]>::try_from(&name.id[..]).ok()),
+            );
             after = Some(last.clone());
+        }
+    }
+    Ok(ids)
+}
+
+/// Returns those of [`all_cases`] that are open.
+pub(crate) fn open_cases(records: Records<'_>, tenant: Kid, kids: &[Kid]) -> ApiResult<Vec<[u8; 16]>> {
+    let mut open = Vec::new();
+    for id in all_cases(records, kids)? {
+        let facts = records.get::<CaseFacts>(&RecordName::new(Collection::Case, tenant, id))?;
+        if facts
+            .and_then(|it| it.value.case)
+            .is_some_and(|it| it.close_time.is_none())
+        {
+            open.push(id);
         }
     }
     Ok(open)
@@ -78,9 +86,30 @@ impl<'a> Clearance<'a> {
         Ok(is_held && !sabotage::is(Sabotage::IgnoredPin))
     }
 
-    /// Whether a person is restricted.
+    /// Whether a person is restricted, or would be if their erasure were cancelled.
     pub fn is_restricted(&self, person: Kid) -> ApiResult<bool> {
-        Ok(permit::is_restricted(Some(&self.status(person)?)) && !sabotage::is(Sabotage::IgnoredRestriction))
+        let is_restricted = match Standing::of(self.groups, person)? {
+            Standing::InUse => {
+                permit::is_restricted(Some(&self.status(person)?)) || self.has_queued_restriction(person)?
+            }
+            Standing::Waiting if sabotage::is(Sabotage::WaitingCountsAsGone) => false,
+            Standing::Waiting => {
+                // A cancellation gives a visitor the restriction of their person, which may have changed since.
+                let owner = reach::owner(self.groups, person)?;
+                self.records()?.has_restriction_despite_fence(owner)?
+                    || self.has_queued_restriction(owner)?
+                    || self.has_queued_restriction(person)?
+            }
+            Standing::Gone => false,
+        };
+        Ok(is_restricted && !sabotage::is(Sabotage::IgnoredRestriction))
+    }
+
+    /// Whether a person was restricted while their key was fenced, and their status does not have that yet.
+    fn has_queued_restriction(&self, person: Kid) -> ApiResult<bool> {
+        let job = self.records()?.get::<Job>(&job_name(self.tenant, person))?;
+        let work = job.and_then(|job| job.value.reinstatement);
+        Ok(work.is_some_and(|work| work.restriction.is_some()))
     }
 
     /// Returns a restricted person who owns data under the key of a person, a conversation or a day.
@@ -101,7 +130,7 @@ impl<'a> Clearance<'a> {
         }
         let mut conversations = Conversations::of(self.groups, kid);
         while let Some((id, _)) = conversations.next().await? {
-            if self.groups.is_in_use(id.kid())?
+            if Standing::of(self.groups, id.kid())? != Standing::Gone
                 && let Some(person) = self.restricted_in(id, kid).await?.pop()
             {
                 return Ok(Some(person));

@@ -1,13 +1,15 @@
 //! Cancellation of erasures, which is possible until a key is destroyed.
 
+use eunoe_chat::call::caller::Caller;
 use eunoe_chat::call::requester::RequesterIdentity;
+use eunoe_chat::storage::reach::Reach;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{
     self, CancelErasure, Command, ErasureRow, ErasureState, Rejection, Reply, RequestErasure,
 };
 use eunoe_core::{Capability, StateView};
 use eunoe_crypto::KeyKind;
-use eunoe_types::{ErasureId, ErrorCode, Fault, Kid, TenantId, TimeMs};
+use eunoe_types::{ErasureId, ErrorCode, Fault, Kid, Role, TenantId, TimeMs};
 
 use super::ErasureService;
 use super::request::{ErasureView, erasure_not_found, erasure_rejection};
@@ -17,9 +19,9 @@ const ATTEMPTS: usize = 8;
 
 /// The caller that cancels an erasure.
 pub struct ErasureCanceller {
-    /// Whether the caller is a DPO, who may cancel any of the tenant's erasures. Other callers may cancel
-    /// only their own requests, and never the erasure of a tenant.
-    pub is_dpo: bool,
+    /// A DPO may cancel any of the tenant's erasures. Other callers may cancel only their own requests, and never the
+    /// erasure of a tenant.
+    pub caller: Caller,
     /// The caller's identity.
     pub person: RequesterIdentity,
 }
@@ -47,14 +49,19 @@ impl ErasureService {
         self.context.quota.take(tenant, 1)?;
         for _ in 0..ATTEMPTS {
             let (reply, people) = match self.propose_cancellation(tenant, id, by).await {
-                Err(error) if error.code == ErrorCode::NotFound && by.is_dpo => {
+                Err(error) if error.code == ErrorCode::NotFound && by.caller.role == Role::Dpo => {
                     let request = Box::pin(self.rights.cancel_deferred(tenant, id))
                         .await?
                         .ok_or(error)?;
                     match self.context.erasure_row(id)? {
                         // It started meanwhile, and is cancelled like any other.
                         Some(_) => continue,
-                        None => return self.view_of_cancelled(&request),
+                        None => {
+                            let people = [&[request.target][..], &request.same_name_keys].concat();
+                            self.note_cancellation(tenant, request.tenant, &people, id, by)
+                                .await?;
+                            return self.view_of_cancelled(&request);
+                        }
                     }
                 }
                 reply => reply?,
@@ -68,6 +75,8 @@ impl ErasureService {
                     let view = self.erasure_view(id)?;
                     let view =
                         view.ok_or_else(|| ApiError::internal("an erasure is missing from the state"))?;
+                    self.note_cancellation(tenant, view.row.tenant, &people, id, by)
+                        .await?;
                     self.rights
                         .finish_reinstatement(view.row.tenant, &people)
                         .await
@@ -86,6 +95,23 @@ impl ErasureService {
             "TENANTS_MADE",
             "other tenants are being created; try again",
         ))
+    }
+
+    /// Records who cancelled an erasure in the cases of its people.
+    async fn note_cancellation(
+        &self,
+        tenant_id: &TenantId,
+        tenant: Kid,
+        people: &[Kid],
+        id: &ErasureId,
+        by: &ErasureCanceller,
+    ) -> ApiResult<()> {
+        let people = Reach::Linked.of(&self.context.groups, people)?.all();
+        let noted = self
+            .rights
+            .cases
+            .note_cancellation(tenant, &people, id, Some((tenant_id, &by.caller)));
+        noted.await.map_err(ApiError::after_the_effect)
     }
 
     /// Describes a deferred erasure that was cancelled. It never fenced anything, so it has no row.
@@ -163,7 +189,7 @@ impl ErasureService {
         }
         let requester = self.requester(erasure.target, id, &by.person)?;
         let own = requester == Some(erasure.requester) && erasure.kind != KeyKind::Tenant.tag();
-        if !by.is_dpo && !own {
+        if by.caller.role != Role::Dpo && !own {
             let message = "only a dpo may cancel another person's request or the erasure of a tenant";
             return Err(ApiError::new(ErrorCode::PermissionDenied, "ROLE", message));
         }

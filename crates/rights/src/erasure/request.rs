@@ -3,7 +3,7 @@
 
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::call::requester::RequesterIdentity;
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{ErasureRow, Rejection, Reply, RequestErasure};
 use eunoe_evidence::{Ticket, nonce_commitment};
@@ -130,7 +130,9 @@ impl ErasureService {
         let opening = self.commitment_opening(&tenant, &request.target, target)?;
         // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
-        let mut linked = Reach::Owned.of(&self.context.groups, &order.spellings)?.in_use;
+        let mut linked = Reach::Owned
+            .of(&self.context.groups, &order.spellings)?
+            .without_waiting(Waiting::BeingErased);
         linked.retain(|kid| !order.spellings.contains(kid) && order.spellings.contains(&target));
         let linked = Box::pin(openings_of(&self.rights, tenant_id, &linked)).await?;
         let recipients = match order.cause == Cause::Tenant {
@@ -349,7 +351,10 @@ impl ErasureService {
     fn keys_of_name(&self, tenant: &Tenant, target: &mut ErasureTarget) -> ApiResult<(Vec<Kid>, Vec<Kid>)> {
         Ok(match target {
             ErasureTarget::Subject(subject) => {
-                let in_use = self.gate.resolve(tenant, subject, Reach::Named)?.in_use;
+                let in_use = self
+                    .gate
+                    .resolve(tenant, subject, Reach::Named)?
+                    .without_waiting(Waiting::BeingErased);
                 // They include fenced keys, so that the erasure that fenced one cannot be cancelled while
                 // this one is in effect.
                 (self.gate.erasure_targets(tenant, subject)?, in_use)

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::ledger::buffer::Object;
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_chat::storage::scan::Conversations;
 use eunoe_chat::wire::{stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
@@ -40,7 +40,10 @@ impl RequestService {
             .records()
             .require(Capability::SubjectRequests)
             .await?;
-        let own = self.gate.keys(&subject, Reach::Owned)?.in_use;
+        let own = self
+            .gate
+            .keys(&subject, Reach::Owned)?
+            .without_waiting(Waiting::NotServed);
         if caller.role == Role::Dpo
             && let Some(visit) = self.ledger.visit(tenant_id, caller, Object::Lookup, "").await?
         {

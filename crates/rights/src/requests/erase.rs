@@ -1,7 +1,7 @@
 //! Erases a person for a case.
 
 use eunoe_chat::call::caller::Caller;
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
 use eunoe_proto::rights::{CaseStep, CaseStepKind};
@@ -30,7 +30,10 @@ impl RequestService {
             .records()
             .require(Capability::SubjectRequests)
             .await?;
-        let own = self.gate.keys(&subject, Reach::Owned)?.in_use;
+        let own = self
+            .gate
+            .keys(&subject, Reach::Owned)?
+            .without_waiting(Waiting::BeingErased);
         self.cases.require_identity(&subject, case_id)?;
         // The case itself gives any reference a key, whose receipt would suggest that a wrong address was erased.
         // A repeated request finds only fenced keys.

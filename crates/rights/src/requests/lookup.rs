@@ -147,7 +147,7 @@ impl RequestService {
         {
             let subject = self.gate.subject(tenant, "query", spelling).await?;
             let Some(kid) = subject.current_key() else {
-                for kid in self.gate.keys(&subject, Reach::Named)?.fenced {
+                for &kid in self.gate.keys(&subject, Reach::Named)?.waiting() {
                     if let Some((id, _)) = fence_of(&self.context, kid)?.filter(|(_, row)| row.is_waiting()) {
                         found.insert(
                             kid,

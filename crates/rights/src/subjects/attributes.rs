@@ -14,7 +14,7 @@ use eunoe_chat::ledger::buffer::Object;
 use eunoe_chat::records::{Opened, retry_conflicts};
 use eunoe_chat::storage::journal::{Entry, Journal};
 use eunoe_chat::storage::loss::Loss;
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_chat::storage::value_names::hash;
 use eunoe_chat::wire::{bounded, stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
@@ -217,7 +217,13 @@ impl RightsService {
         };
         let time = retry_conflicts(attempt).await?;
         // The person's other keys must not keep a value that this call replaces.
-        for other in self.gate.keys(&subject, Reach::Named)?.in_use.into_iter().skip(1) {
+        for other in self
+            .gate
+            .keys(&subject, Reach::Named)?
+            .without_waiting(Waiting::Reconciled)
+            .into_iter()
+            .skip(1)
+        {
             retry_conflicts(|| delete_attributes(journal(other), &purpose.name, &attributes, is_binding))
                 .await
                 .map_err(ApiError::after_the_effect)?;
@@ -261,7 +267,11 @@ impl RightsService {
             .visit(tenant, caller, Object::Attributes, &purpose.name)
             .await?;
         let mut attributes = Vec::new();
-        for kid in self.gate.keys(&subject, Reach::Named)?.in_use {
+        for kid in self
+            .gate
+            .keys(&subject, Reach::Named)?
+            .without_waiting(Waiting::NotServed)
+        {
             self.context
                 .records()
                 .barriers(&RecordName::new(Collection::Attribute, kid, []))

@@ -9,7 +9,7 @@ use eunoe_chat::gate::permit::{self, is_based_on_consent};
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::page_token::{decode_token, encode_token};
 use eunoe_chat::records::retry_conflicts;
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_chat::wire::{bounded, page_size};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
@@ -339,7 +339,11 @@ impl RightsService {
         let after = decode_token(&prefix, DECISION_ID_BYTES, &request.page_token)?;
         let records = self.context.records();
         let mut page = Vec::new();
-        for owner in self.gate.keys(&subject, Reach::Named)?.in_use {
+        for owner in self
+            .gate
+            .keys(&subject, Reach::Named)?
+            .without_waiting(Waiting::NotServed)
+        {
             let own = |name: &RecordName| RecordName {
                 owner,
                 ..name.clone()

@@ -4,6 +4,7 @@ use eunoe_chat::call::random_id;
 use eunoe_chat::page_token::{decode_token, encode_token};
 use eunoe_chat::records::{conflict, retry_conflicts};
 use eunoe_chat::storage::held::is_held;
+use eunoe_chat::storage::reach::Waiting;
 use eunoe_chat::storage::scan::Participations;
 use eunoe_chat::wire::timestamp;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
@@ -13,7 +14,7 @@ use eunoe_core::data::HeadOf;
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::record::Job;
 use eunoe_proto::rights::{DeferredErasure, ListDeferredErasuresRequest, ListDeferredErasuresResponse};
-use eunoe_types::{ErasureId, Fault, Kid, TenantId};
+use eunoe_types::{ConversationId, ErasureId, Fault, Kid, TenantId};
 
 use super::RightsService;
 use super::erasing::Order;
@@ -94,7 +95,7 @@ impl RightsService {
         let is_own = order.is_by_person() && records.supports(Capability::DeferralDetails).await?;
         let may_join = records.supports(Capability::WaitingErasures).await?;
         self.context.keys.barrier().await?;
-        let people = covered(&self.context.groups, &order.request)?.in_use;
+        let people = covered(&self.context.groups, &order.request)?.without_waiting(Waiting::BeingErased);
         let earlier = pending_job(&self.context, tenant, target)?;
         let order = merge(&earlier, order)?;
         self.note_erasure(&order, &people).await?;
@@ -103,6 +104,7 @@ impl RightsService {
         }
         let request = &order.request;
         let erasure = Command::RequestErasure(request.clone()).encode();
+        let now = self.context.groups.clock().date_or_own();
         let job = |kid| {
             self.job_write(tenant, kid, |job| {
                 // Nothing is removed ahead of an erasure that must stay cancellable for a while.
@@ -111,7 +113,9 @@ impl RightsService {
                     job.erasure = erasure.clone().into();
                     job.requested_by_person |= is_own;
                     job.is_joined = order.is_joined && may_join;
-                    job.lifted_ms = 0;
+                    job.covers_newer_key = false;
+                    // A conversation's erasure restricts nothing.
+                    job.lifted_ms = if people.is_empty() { now.0 } else { 0 };
                 }
             })
         };
@@ -184,8 +188,17 @@ impl RightsService {
     /// Returns whether an erasure would destroy more than its requester meant, so that only a DPO can start it.
     async fn needs_decision(&self, job: &Job, request: &RequestErasure) -> ApiResult<bool> {
         let groups = &self.context.groups;
-        let people = covered(&self.context.groups, request)?.in_use;
-        if !Box::pin(survey(groups, &people)).await?.of_others.is_empty() {
+        let people = covered(&self.context.groups, request)?.without_waiting(Waiting::BeingErased);
+        if people.is_empty() {
+            let id = ConversationId(request.target.0);
+            let requested_ms = match job.lifted_ms {
+                0 => request.time.0,
+                latest => latest,
+            };
+            let head = groups.of(&id).ask(HeadOf(id)).await?;
+            return Ok(head.is_some_and(|head| head.last_time.0 > requested_ms));
+        }
+        if job.covers_newer_key || !Box::pin(survey(groups, &people)).await?.of_others.is_empty() {
             return Ok(true);
         }
         let mut participations = Participations::of(groups, &people);
@@ -230,7 +243,7 @@ impl RightsService {
             .into_iter()
             .filter(|(job, _)| job.lifted_ms == 0)
         {
-            let people = covered(&self.context.groups, &request)?.in_use;
+            let people = covered(&self.context.groups, &request)?.without_waiting(Waiting::BeingErased);
             if !self.may_lift(tenant, &people).await? {
                 still_restricted.extend(people);
                 continue;
@@ -298,7 +311,7 @@ impl RightsService {
         let (page, last) = self.deferred_page(tenant, after.as_ref())?;
         let mut erasures = Vec::new();
         for (job, request) in page {
-            let people = covered(&self.context.groups, &request)?.in_use;
+            let people = covered(&self.context.groups, &request)?.without_waiting(Waiting::BeingErased);
             let is_person = !people.is_empty();
             let named = if with_tickets { &people[..] } else { &[] };
             let openings = openings_of(self, tenant_id, named).await?;
@@ -316,7 +329,7 @@ impl RightsService {
                 request_time: Some(timestamp(request.time)),
                 hold_ids: self.holds_against(&request)?,
                 awaits_confirmation: self.gate.awaits_confirmation(tenant)?,
-                needs_decision: is_person && self.needs_decision(&job, &request).await?,
+                needs_decision: self.needs_decision(&job, &request).await?,
                 tickets: openings
                     .iter()
                     .filter_map(|it| Some(it.ticket(&request.id)?.to_string()))
@@ -384,7 +397,7 @@ impl RightsService {
         let mut kids = Vec::new();
         for (job, request) in self.deferred_of(family)? {
             if job.lifted_ms == 0 && except != Some(&request.id) {
-                kids.extend(covered(&self.context.groups, &request)?.in_use);
+                kids.extend(covered(&self.context.groups, &request)?.without_waiting(Waiting::BeingErased));
             }
         }
         Ok(kids)
@@ -420,9 +433,14 @@ impl RightsService {
                 (None, last) => after = last,
             }
         };
-        let people = covered(&self.context.groups, &request)?.in_use;
+        let people = covered(&self.context.groups, &request)?.without_waiting(Waiting::BeingErased);
         if people.is_empty() {
-            let write = self.job_write(tenant, request.target, |job| *job = Job::default())?;
+            let write = self.job_write(tenant, request.target, |job| {
+                *job = Job {
+                    reinstatement: job.reinstatement.take(),
+                    ..Job::default()
+                }
+            })?;
             self.context.records().write_binding(tenant, vec![write]).await?;
             self.context.keys.barrier().await?;
             return Ok(Some(request));

@@ -2,7 +2,7 @@
 
 use eunoe_chat::messaging::Caller;
 use eunoe_chat::records::retry_conflicts;
-use eunoe_chat::storage::reach::{PersonKeys, Reach};
+use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
 use eunoe_core::control::{CancelErasure, Command, ErasureState, Rejection, Reply, RequestErasure};
@@ -58,21 +58,19 @@ impl RightsService {
     pub(crate) async fn start_erasure(&self, order: &Order<'_>) -> ApiResult<Started> {
         let groups = &self.context.groups;
         let request = &order.request;
-        let mut people = Reach::Owned.of(
-            groups,
-            &[&[request.target][..], &order.spellings, &request.same_name_keys].concat(),
-        )?;
-        if !people.in_use.contains(&request.target) {
+        let named = [&[request.target][..], &order.spellings, &request.same_name_keys].concat();
+        let people = Reach::Owned.of(groups, &named)?;
+        let mut in_use = people.without_waiting(Waiting::HandledApart);
+        if !in_use.contains(&request.target) {
             // The request is repeated, and the reference may be another person's by now.
-            people.in_use.clear();
+            in_use.clear();
         }
-        let coverage =
-            Box::pin(
-                self.cascade
-                    .prepare(request, &people.in_use, &order.spellings, order.includes_others),
-            )
-            .await?;
-        let companions = [&people.all()[..], &order.spellings, &request.same_name_keys].concat();
+        let all = [&in_use[..], people.waiting()].concat();
+        let prepared = self
+            .cascade
+            .prepare(request, &in_use, &order.spellings, order.includes_others);
+        let coverage = Box::pin(prepared).await?;
+        let companions = [&all[..], &order.spellings, &request.same_name_keys].concat();
         let mut clearance = Clearance::of(self.context.records(), request.tenant).including(companions);
         let cleared = match Box::pin(clearance.clear(order.cause, request.target)).await? {
             Ok(cleared) => cleared,
@@ -82,9 +80,9 @@ impl RightsService {
             // It was cancelled during the checks, before the release that cleared it.
             return Ok(Err(Obstacle::Hold));
         }
-        // Both come before the fence, so that no erasure lacks them.
-        self.note_erasure(order, &people.in_use).await?;
-        let all = people.all();
+        // These come before the fence, so that no erasure lacks them.
+        self.note_erasure(order, &in_use).await?;
+        retry_conflicts(|| self.leave_open_cases(request.tenant, &in_use)).await?;
         if order.cause.has(Duty::NotifyRecipients) {
             retry_conflicts(|| self.notifier.prepare_erasure_notifications(request, &all)).await?;
         }
@@ -93,27 +91,52 @@ impl RightsService {
             Reply::Rejected(Rejection::Held) => return Ok(Err(Obstacle::Hold)),
             reply @ (Reply::Rejected(_) | Reply::Done | Reply::Keys(_)) => return Ok(Ok((reply, None))),
         };
-        Box::pin(self.follow_fence(order, id, created, &people))
+        Box::pin(self.follow_fence(order, id, created, &all, people.waiting()))
             .await
             .map_err(ApiError::after_the_effect)?;
         Ok(Ok((Reply::Erasure { id, created }, coverage.filter(|_| created))))
     }
 
-    /// Fences the rest of an erasure, and settles it with the other requests for its people.
+    /// Gives the open cases of these keys to the linked keys that stay, because an erased status blocks nothing.
+    async fn leave_open_cases(&self, tenant: Kid, erased: &[Kid]) -> ApiResult<()> {
+        let linked = Reach::Linked.of(&self.context.groups, erased)?;
+        if linked
+            .without_waiting(Waiting::BeingErased)
+            .iter()
+            .all(|kid| erased.contains(kid))
+        {
+            return Ok(());
+        }
+        self.context.keys.barrier().await?;
+        let mut family = match self.family(tenant, erased) {
+            // Another request has fenced them, after this step.
+            Err(error) if error.reason == ApiError::erased().reason => return Ok(()),
+            family => family?,
+        };
+        family.share_open_cases();
+        match family.is_changed() {
+            true => self.commit(&family, false).await,
+            false => Ok(()),
+        }
+    }
+
+    /// Fences the rest of an erasure, and settles it with the other requests for its people. The erasures of `waiting`
+    /// started before.
     async fn follow_fence(
         &self,
         order: &Order<'_>,
         id: ErasureId,
         created: bool,
-        people: &PersonKeys,
+        people: &[Kid],
+        waiting: &[Kid],
     ) -> ApiResult<()> {
-        self.cascade.fence_all(&id, &people.all()).await?;
+        self.cascade.fence_all(&id, people).await?;
         if order.is_joined {
             self.join_erasure(id, &order.request).await?;
         }
-        if id == order.request.id && !people.fenced.is_empty() {
+        if id == order.request.id && !waiting.is_empty() {
             if created {
-                self.note_erasure(order, &people.fenced).await?;
+                self.note_erasure(order, waiting).await?;
             }
             self.hasten_parts(id, &order.request).await?;
         }
@@ -174,8 +197,12 @@ impl RightsService {
             return Ok(());
         };
         let hold_s = whole.hold_left_s(request.time);
-        let parts = covered(&self.context.groups, request)?.fenced;
-        for kid in parts.into_iter().filter(|_| whole.state.cancelled().is_none()) {
+        let parts = covered(&self.context.groups, request)?;
+        for &kid in parts
+            .waiting()
+            .iter()
+            .filter(|_| whole.state.cancelled().is_none())
+        {
             let Some((part, row)) = fence_of(&self.context, kid)?.filter(|(part, row)| {
                 *part != id
                     && row.target == kid

@@ -4,7 +4,7 @@
 use eunoe_chat::gate::permit::{self, purpose_of};
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::{self, unchanged};
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_chat::wire::stored_time;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
@@ -15,6 +15,7 @@ use eunoe_proto::rights::{PurposeDecision, PurposeState, Restriction, SubjectSta
 use eunoe_types::{Kid, TenantId, TimeMs};
 
 use super::RightsService;
+use crate::cases::awaited::{open_objections, open_reviews};
 use crate::stored::job_name;
 
 /// Number of starts that a status remembers for each purpose.
@@ -183,6 +184,26 @@ impl Family {
         }
     }
 
+    /// Gives every member the open objections and reviews of all others. A status has one slot for each, so a case would
+    /// otherwise stop blocking when the key that has it is erased.
+    pub(super) fn share_open_cases(&mut self) {
+        let statuses = || self.members.iter().map(|member| &member.status);
+        let objections = Vec::from_iter(statuses().flat_map(open_objections).cloned());
+        let reviews = Vec::from_iter(statuses().flat_map(open_reviews).cloned());
+        for status in self.statuses() {
+            for objection in &objections {
+                if open_objections(status).all(|known| known.case_id != objection.case_id) {
+                    status.linked_objections.push(objection.clone());
+                }
+            }
+            for review in &reviews {
+                if open_reviews(status).all(|known| known != review) {
+                    status.linked_review_case_ids.push(review.clone());
+                }
+            }
+        }
+    }
+
     /// Whether a status has changed since it was read.
     pub(super) fn is_changed(&self) -> bool {
         self.members.iter().any(|member| member.status != member.stored)
@@ -220,7 +241,13 @@ pub(super) fn grant_name(status: Expected, purpose: &str) -> Vec<u8> {
 impl RightsService {
     /// Like [`family`](Self::family), for the person whom a call names.
     pub(super) fn family_of(&self, subject: &Subject) -> ApiResult<Family> {
-        let mut family = self.family(subject.tenant, &self.gate.keys(subject, Reach::Named)?.in_use)?;
+        let mut family = self.family(
+            subject.tenant,
+            &self
+                .gate
+                .keys(subject, Reach::Named)?
+                .without_waiting(Waiting::Reconciled),
+        )?;
         family.name(subject);
         Ok(family)
     }
@@ -230,7 +257,9 @@ impl RightsService {
     pub(super) fn family(&self, tenant: Kid, kids: &[Kid]) -> ApiResult<Family> {
         let groups = &self.context.groups;
         let mut members = Vec::new();
-        let linked = Reach::Linked.of(groups, kids)?.in_use;
+        let linked = Reach::Linked
+            .of(groups, kids)?
+            .without_waiting(Waiting::Reconciled);
         if linked.is_empty() || linked.first() != kids.first() {
             return Err(ApiError::erased());
         }

@@ -85,7 +85,7 @@ pub(crate) fn lifecycle(collection: Collection) -> Lifecycle {
         C::Unused => (Owner::Target, Operation, End::WhenDone),
         C::Journal => (Owner::Target, Enforcement, End::WithOwner),
         C::Details => (Owner::Conversation, Declared(NamedBy::Index), End::WithOwner),
-        C::ReadMarker => (Owner::Conversation, Operation, End::WithOwner),
+        C::ReadMarker | C::FormerReference => (Owner::Conversation, Operation, End::WithOwner),
         C::HoldText => (Owner::Target, Enforcement, End::WhenDone),
         C::ReaderProfile => (Owner::Target, Evidence, End::Retention),
     };

@@ -5,7 +5,7 @@ use eunoe_chat::gate::permit::{self, Involvement};
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::pins;
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_proto::record::{ChangeKind, Settings, Status};
 use eunoe_proto::rights::{
@@ -52,6 +52,7 @@ fn merge(family: &mut Family, settings: &Settings, now: Option<Timestamp>) {
             member.status.review_case_id.clone_from(&review);
         }
     }
+    family.share_open_cases();
 }
 
 /// Returns the decisions that these members have made themselves.
@@ -98,7 +99,11 @@ impl RightsService {
         let anonymous = visitor
             .kid()
             .map_err(|_| ApiError::not_found("visitor", "no such subject"))?;
-        let named = |who: &Subject| self.gate.keys(who, Reach::Named).map(|keys| keys.in_use);
+        let named = |who: &Subject| {
+            self.gate
+                .keys(who, Reach::Named)
+                .map(|keys| keys.without_waiting(Waiting::Reconciled))
+        };
         if visitor.reference == person.reference || named(&person)?.contains(&anonymous) {
             return Err(ApiError::invalid("person", "must differ from the visitor"));
         }

@@ -22,6 +22,7 @@ mod objection;
 mod obsolete;
 pub mod rectify;
 mod reinstate;
+mod reinstate_conversations;
 mod restore;
 mod restriction;
 mod review;

@@ -1,11 +1,12 @@
-//! Brings a person's status up to date when their erasure is cancelled. Nothing can be written under a fenced key,
-//! so it has missed closed cases, the decisions for a linked person, and the reuse of its reference.
+//! The reconciliation after every cancelled erasure (docs/design/rights.md#a-cancelled-erasure). Nothing can be written
+//! under a fenced key, so it has missed closed cases, the decisions for a linked person, the reuse of its reference,
+//! holds and cleanups.
 
 use eunoe_chat::gate::permit;
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::{Opened, retry_conflicts, unchanged};
 use eunoe_chat::storage::journal::Journal;
-use eunoe_chat::storage::reach::{self, Reach};
+use eunoe_chat::storage::reach::{self, Reach, Waiting};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control::{self, ErasureRow, ErasureState};
 use eunoe_core::record::{Collection, RecordName};
@@ -21,7 +22,7 @@ use super::RightsService;
 use super::deferred::asked_again;
 use super::family::{Family, Member, strictness};
 use super::restore::stale;
-use crate::stored::{deferred_request, fence_of, job_name, reference_of, stored_kid};
+use crate::stored::{deferred_id, deferred_request, fence_of, job_name, reference_of, stored_kid};
 
 /// Gives a visitor what has been decided for their person since the fence with this index.
 fn follow(visitor: &mut Member, person: &Status, fence_leaf: u64, now: Option<Timestamp>) {
@@ -104,8 +105,18 @@ impl RightsService {
         {
             return Err(asked_again());
         }
-        let is_person = erasure.kind == KeyKind::Subject.tag() && erasure.state == ErasureState::Fenced;
-        if !is_person || !groups.is_in_use(erasure.tenant)? || !self.gate.rules(erasure.tenant)?.is_active {
+        // Nothing of a fenced tenant changes, and a day has no name, status or case.
+        let may_miss_changes = [KeyKind::Subject.tag(), KeyKind::Conv.tag()].contains(&erasure.kind)
+            && erasure.state == ErasureState::Fenced
+            && groups.is_in_use(erasure.tenant)?;
+        // Without records, only a conversation's reference can need any work.
+        let can_have_work = || {
+            let may_mark = groups
+                .control()
+                .with_view(|view| Capability::FormerReferences.is_enabled(view))??;
+            ApiResult::Ok(may_mark || self.gate.rules(erasure.tenant)?.is_active)
+        };
+        if !may_miss_changes || !can_have_work()? {
             return Ok(vec![erasure.target]);
         }
         let fence_leaf = groups
@@ -199,12 +210,7 @@ impl RightsService {
             }
             let owners = work.stale_owners.iter().map(|it| stored_kid(it));
             let owners = owners.collect::<Result<Vec<_>, _>>()?;
-            for other in [
-                &Reach::Owned.of(&self.context.groups, &[kid])?.fenced[..],
-                &owners,
-            ]
-            .concat()
-            {
+            for other in [Reach::Owned.of(&self.context.groups, &[kid])?.waiting(), &owners].concat() {
                 // A large erasure is cancelled in batches.
                 if fence_of(&self.context, other)?.is_some_and(|(_, row)| row.state.cancelled().is_some()) {
                     return Ok(None);
@@ -226,11 +232,7 @@ impl RightsService {
                 )
                 .await?;
             }
-            if (self.context.groups.key_state(&kid)?).is_some_and(|key| key.kind == KeyKind::Subject.tag()) {
-                retry_conflicts(|| self.reconcile(&tenant_id, tenant, kid, work)).await?;
-                Box::pin(self.replay(&Subject::of_key(&tenant_id, tenant, kid), work)).await?;
-                Box::pin(self.join_reused_names(&tenant_id, tenant, kid)).await?;
-            }
+            Box::pin(self.reconcile(&tenant_id, tenant, kid, work)).await?;
             // Another cancellation may have replaced the work meanwhile.
             self.change_job(tenant, kid, &|job| {
                 drop(job.reinstatement.take_if(|it| it == work))
@@ -248,7 +250,65 @@ impl RightsService {
         Ok(())
     }
 
+    /// Brings a reinstated person or conversation to where it would be without the erasure. Each step can be repeated.
     async fn reconcile(
+        &self,
+        tenant_id: &TenantId,
+        tenant: Kid,
+        kid: Kid,
+        work: &Reinstatement,
+    ) -> ApiResult<()> {
+        let is_person =
+            (self.context.groups.key_state(&kid)?).is_some_and(|key| key.kind == KeyKind::Subject.tag());
+        if is_person {
+            retry_conflicts(|| self.reconcile_status(tenant_id, tenant, kid, work)).await?;
+            Box::pin(self.replay(&Subject::of_key(tenant_id, tenant, kid), work)).await?;
+            Box::pin(self.join_reused_names(tenant_id, tenant, kid)).await?;
+        }
+        Box::pin(self.hold_reinstated(tenant_id, tenant, kid)).await?;
+        if is_person {
+            self.note_newer_keys(tenant, kid, work).await?;
+            self.note_cancellations(tenant, kid).await?;
+        }
+        Box::pin(self.reconcile_conversations(tenant_id, tenant, kid)).await
+    }
+
+    /// A hold may have turned the erasure into a deferred one, whose person has returned meanwhile. It must not destroy
+    /// their new conversations without a decision.
+    async fn note_newer_keys(&self, tenant: Kid, kid: Kid, work: &Reinstatement) -> ApiResult<()> {
+        let groups = &self.context.groups;
+        self.context.keys.barrier().await?;
+        let mut has_newer_key = false;
+        for covered in Reach::Owned.of(groups, &[kid])?.all() {
+            has_newer_key |= groups
+                .key_state(&covered)?
+                .is_some_and(|key| key.created_leaf > work.fence_leaf);
+        }
+        if has_newer_key && deferred_id(&self.context, tenant, kid)?.is_some() {
+            self.change_job(tenant, kid, &|job| job.covers_newer_key = true)
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Adds the cancellation to the person's cases, if its caller has not.
+    async fn note_cancellations(&self, tenant: Kid, kid: Kid) -> ApiResult<()> {
+        let people = Reach::Linked.of(&self.context.groups, &[kid])?.all();
+        for (erasure, _) in self.cases.erasures_in_cases(tenant, &people)? {
+            if self
+                .context
+                .erasure_row(&erasure)?
+                .is_some_and(|row| row.state.cancelled().is_some())
+            {
+                self.cases
+                    .note_cancellation(tenant, &people, &erasure, None)
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn reconcile_status(
         &self,
         tenant_id: &TenantId,
         tenant: Kid,
@@ -294,7 +354,10 @@ impl RightsService {
     /// Joins a reinstated person and their visitors with the keys that their references got meanwhile.
     async fn join_reused_names(&self, tenant_id: &TenantId, tenant: Kid, kid: Kid) -> ApiResult<()> {
         self.context.barrier_of_all().await?;
-        for old in Reach::Owned.of(&self.context.groups, &[kid])?.in_use {
+        for old in Reach::Owned
+            .of(&self.context.groups, &[kid])?
+            .without_waiting(Waiting::Reconciled)
+        {
             let reference = reference_of(&self.context, &self.ledger, old).await?;
             if reference.is_empty() || sabotage::is(Sabotage::SeparateKeys) {
                 continue;
@@ -304,7 +367,11 @@ impl RightsService {
                 &reference,
                 Reach::Named,
             )?;
-            for new in named.in_use.into_iter().filter(|new| *new != old) {
+            for new in named
+                .without_waiting(Waiting::Reconciled)
+                .into_iter()
+                .filter(|new| *new != old)
+            {
                 retry_conflicts(|| self.join(tenant_id, tenant, [old, new])).await?;
             }
         }

@@ -13,7 +13,7 @@ use eunoe_proto::rights::{
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{ErrorCode, Kid, TenantId};
 
-use crate::cases::awaited::awaited;
+use crate::cases::awaited::{awaited, open_objections, open_reviews};
 use crate::cases::store::{StoredCase, case_closed};
 use crate::subjects::RightsService;
 use crate::subjects::family::Family;
@@ -27,13 +27,20 @@ fn objection_binding() -> ApiError {
 
 /// Ends a review. The person may have requested another one under a reference that was linked later.
 fn settle_review(family: &mut Family, id: &str) {
-    let mut reviews = family.members.iter().map(|member| &member.status.review_case_id);
-    let other = reviews
-        .find(|other| !other.is_empty() && *other != id)
+    let other = family
+        .members
+        .iter()
+        .flat_map(|member| open_reviews(&member.status))
+        .find(|other| *other != id)
         .cloned()
         .unwrap_or_default();
-    for status in family.statuses().filter(|status| status.review_case_id == id) {
-        status.review_case_id.clone_from(&other);
+    for status in family.statuses() {
+        if status.review_case_id == id {
+            status.review_case_id.clone_from(&other);
+        }
+        status
+            .linked_review_case_ids
+            .retain(|linked| linked != id && *linked != status.review_case_id);
     }
 }
 
@@ -177,10 +184,19 @@ impl RightsService {
     /// Applies a closed case to a person's statuses. Returns the decision, if it makes one.
     fn settle(&self, family: &mut Family, case: &Case) -> Option<PurposeDecision> {
         settle_review(family, &case.id);
-        let pending = family
+        // Once the purpose has ended, the objections of linked keys have nothing left to decide.
+        let is_blocked = family
             .decisions(&case.purpose)
-            .filter(|it| it.state() == PurposeState::Objected);
+            .any(|it| it.state() == PurposeState::Objected);
+        let pending = family
+            .members
+            .iter()
+            .flat_map(|member| open_objections(&member.status));
+        let pending = pending.filter(|it| is_blocked && it.purpose == case.purpose);
         let (own, others): (Vec<_>, Vec<_>) = pending.cloned().partition(|it| it.case_id == case.id);
+        for status in family.statuses() {
+            status.linked_objections.retain(|it| it.case_id != case.id);
+        }
         own.first()?;
         let made = |state| PurposeDecision {
             case_id: case.id.clone(),

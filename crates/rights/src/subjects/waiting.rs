@@ -100,8 +100,9 @@ impl RightsService {
         for kid in self
             .gate
             .keys(&named, Reach::Named)?
-            .fenced
-            .into_iter()
+            .waiting()
+            .iter()
+            .copied()
             .filter(|_| may_queue)
         {
             let owner = reach::owner(groups, kid)?;

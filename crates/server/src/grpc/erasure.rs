@@ -81,7 +81,7 @@ impl Erasures {
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let id = ErasureId(input::id16("erasure_id", &request.erasure_id)?);
         let by = ErasureCanceller {
-            is_dpo: caller.role == Role::Dpo,
+            caller: auth::accessor(&caller),
             person: caller.person(),
         };
         let view = self.service.cancel_erasure(&tenant, &id, &by).await?;

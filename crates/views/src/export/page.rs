@@ -187,6 +187,7 @@ fn omissions(l: Language, header: &ExportHeader, counts: &ExportSummary) -> Mark
                 } }
             }
             li { (l.with("omitted", &[html! { (counts.omitted_parts) }])) }
+            @if counts.waiting_erasures > 0 { li { (l.text("erasure_waits")) } }
             @if counts.accesses_unconfirmed { li { (l.text("reads_missing")) } }
             @for gap in &header.access_gaps { li { (l.gap(gap)) } }
             li { (l.text("others_numbered")) }

@@ -187,6 +187,7 @@ impl<S: Store> Writer<S> {
         self.counts.attachments = self.attachments.count();
         self.counts.omitted_parts = summary.omitted_parts;
         self.counts.accesses_unconfirmed = summary.accesses_unconfirmed;
+        self.counts.waiting_erasures = summary.waiting_erasures;
         let mut counts = json!({
             "conversations": self.counts.conversations,
             "messages": self.counts.messages,
@@ -195,6 +196,9 @@ impl<S: Store> Writer<S> {
         });
         if summary.accesses_unconfirmed {
             counts["accesses_unconfirmed"] = true.into();
+        }
+        if summary.waiting_erasures > 0 {
+            counts["waiting_erasures"] = summary.waiting_erasures.into();
         }
         self.line("summary", counts)
     }

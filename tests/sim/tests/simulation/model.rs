@@ -13,6 +13,14 @@ fn the_nodes_agree_with_the_model_of_rights() {
 }
 
 #[test]
+fn a_cancelled_erasure_changes_nothing() {
+    for seed in 1..=3 {
+        model::cancelled::check(seed, Options::default())
+            .unwrap_or_else(|violation| panic!("seed {seed}: {violation}"));
+    }
+}
+
+#[test]
 fn the_model_makes_every_call_that_changes_rights() {
     let exempt = [
         ("RequestErasure", "the service's method is `erase`"),
@@ -97,6 +105,18 @@ mod sabotage {
     #[test]
     fn a_clearance_that_ignores_a_restriction_is_found() {
         assert_found(Sabotage::IgnoredRestriction, &["Days"]);
+    }
+
+    #[test]
+    fn a_waiting_person_whose_restriction_is_ignored_is_found() {
+        let options = Options {
+            sabotage: Some(Sabotage::WaitingCountsAsGone),
+            ..Options::default()
+        };
+        let found = (1..=60).find_map(|seed| Some((seed, model::cancelled::check(seed, options).err()?)));
+        let (seed, found) = found.expect("the bug is found");
+        eprintln!("found with seed {seed}: {found}");
+        assert!(found.contains("Restrict") && found.contains("Days"), "{found}");
     }
 
     #[test]

@@ -10,7 +10,7 @@ pub(super) async fn open(tenant: &Tenant<'_>, options: &str) -> String {
     opened["case"].as_str().unwrap().to_owned()
 }
 
-async fn steps(tenant: &Tenant<'_>, case: &str, key: &str) -> Value {
+pub(super) async fn steps(tenant: &Tenant<'_>, case: &str, key: &str) -> Value {
     let shown = tenant.run(&format!("case show {case}")).await;
     shown["steps"]
         .as_array()

@@ -2,6 +2,7 @@
 
 mod answering;
 mod attributes;
+mod cancellation;
 mod consent;
 mod deferral;
 mod ending;

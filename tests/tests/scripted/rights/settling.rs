@@ -77,6 +77,26 @@ fn each_of_two_linked_objections_binds_both_references() {
     });
 }
 
+#[test]
+fn an_erased_visitors_cases_outlast_those_of_the_person() {
+    run(async |cluster| {
+        let tenant = with_visitor(cluster, "outlasting").await;
+        let close_own = object(&tenant, "anna").await;
+        let close_visitors = object(&tenant, "anon").await;
+        let close_own_review = review(&tenant, "anna").await;
+        let close_visitors_review = review(&tenant, "anon").await;
+        tenant.run("subject link anon anna").await;
+        tenant.run("subject erase anon").await;
+        tenant.run(&format!("{close_own} withdrawn")).await;
+        tenant.assert_refused(READ_ANNA, "PURPOSE_ENDED").await;
+        tenant.run(&format!("{close_visitors} withdrawn")).await;
+        tenant.run(&close_own_review).await;
+        tenant.assert_refused(DECIDE, "REVIEW_PENDING").await;
+        tenant.run(&close_visitors_review).await;
+        tenant.run(DECIDE).await;
+    });
+}
+
 /// Starts an erasure that stays FENCED, and returns the command that cancels it.
 async fn fence(tenant: &Tenant<'_>, name: &str) -> String {
     let erasure = tenant.run(&format!("subject erase {name} --hold 86400")).await;

@@ -11,7 +11,7 @@ use super::{NewConversation, differs};
 use crate::gate::permit::{Involvement, Refusal, Rules};
 use crate::messaging::ChatService;
 use crate::storage::naming::Person;
-use crate::storage::reach::Reach;
+use crate::storage::reach::{Reach, Waiting};
 
 /// What this node's state has of a conversation to create.
 pub(super) struct Found {
@@ -144,7 +144,7 @@ impl ChatService {
                     && self
                         .gate
                         .resolve(tenant, &new.participants[first].subject, Reach::Named)?
-                        .in_use
+                        .without_waiting(Waiting::NotServed)
                         .contains(&kid) =>
             {
                 kids[first] = parent

@@ -26,7 +26,7 @@ use crate::storage::content::PartInput;
 use crate::storage::journal::Entry;
 use crate::storage::loss::{Loss, Trace};
 use crate::storage::naming::{ConversationName, Person};
-use crate::storage::reach::Reach;
+use crate::storage::reach::{Reach, Waiting};
 use crate::storage::rejection::rejection_error;
 
 /// Maximum attempts of an edit that races with other edits of the same message.
@@ -344,7 +344,11 @@ impl ChatService {
         let mut people = target.owners();
         people.extend(cached.served().into_iter().chain([target.author]));
         for reference in input.parts.iter().flat_map(|part| &part.about) {
-            people.extend(self.gate.resolve(tenant, reference, Reach::Named)?.in_use);
+            people.extend(
+                self.gate
+                    .resolve(tenant, reference, Reach::Named)?
+                    .without_waiting(Waiting::NotServed),
+            );
         }
         match people.iter().any(|kid| case_of.contains(kid)) {
             true => Ok(()),
@@ -394,7 +398,11 @@ impl ChatService {
             .as_ref()
             .map(|author| self.gate.resolve(tenant, &author.subject, Reach::Named))
             .transpose()?;
-        if authors.is_some_and(|authors| !authors.in_use.contains(&edit_target.author)) {
+        if authors.is_some_and(|authors| {
+            !authors
+                .without_waiting(Waiting::NotServed)
+                .contains(&edit_target.author)
+        }) {
             return Err(ApiError {
                 field: Some("author.subject".into()),
                 ..ApiError::new(

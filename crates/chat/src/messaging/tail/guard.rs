@@ -25,7 +25,7 @@ use crate::gate::permitted_read::PermittedRead;
 use crate::gate::rule_cache::RuleCache;
 use crate::messaging::ChatService;
 use crate::storage::cache::CachedConversation;
-use crate::storage::reach::Reach;
+use crate::storage::reach::{Reach, Waiting};
 
 /// Delay after which the caller should resume an ended stream.
 const RESUME_AFTER_MS: u64 = 10;
@@ -247,7 +247,9 @@ impl Watched {
         for kid in self.keys.kids() {
             let status = self.chat.gate.status(&rules, kid)?;
             if status.is_some_and(|it| it.written.index > self.since && !it.status.person.is_empty()) {
-                let linked = Reach::Linked.of(&self.chat.context.groups, &[kid])?.in_use;
+                let linked = Reach::Linked
+                    .of(&self.chat.context.groups, &[kid])?
+                    .without_waiting(Waiting::NotServed);
                 if linked
                     .iter()
                     .any(|other| *other != kid && self.keys.may_use(other))

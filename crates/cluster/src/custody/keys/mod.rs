@@ -338,6 +338,11 @@ impl Keys {
         )
     }
 
+    /// Like [`Self::content_key`], even under a fence. Nothing that it decrypts may be served.
+    pub fn content_key_despite_fence(&self, refs: &KeyRefs) -> ApiResult<Option<ContentKey>> {
+        self.lookup(|keys, view| keys.content_key_despite_fence(view, refs))
+    }
+
     /// Returns the kid for a name, creating the key if there is none.
     async fn ensure(&self, name: &Name<'_>) -> ApiResult<Kid> {
         // Boxed, as in `barrier`.

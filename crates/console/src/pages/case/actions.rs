@@ -153,8 +153,7 @@ pub(super) fn close_form(visit: &Visit, state: &State) -> Markup {
         .steps
         .iter()
         .any(|it| it.kind() == CaseStepKind::Exported && it.role != "subject");
-    let is_undone =
-        case.kind() == CaseKind::Erasure && has_data && !state.has(CaseStepKind::ErasureRequested);
+    let is_undone = case.kind() == CaseKind::Erasure && has_data && !state.has_erasure_in_effect();
     html! {
         p.soft { "A closed case cannot be opened again." }
         @if is_undone {

@@ -57,6 +57,14 @@ impl State {
         self.steps.iter().any(|step| step.kind() == kind)
     }
 
+    /// Whether an erasure was requested for the case, and not cancelled.
+    pub(super) fn has_erasure_in_effect(&self) -> bool {
+        let of_kind = |kind| self.steps.iter().filter(move |step| step.kind() == kind);
+        let is_cancelled =
+            |id: &str| of_kind(CaseStepKind::ErasureCancelled).any(|step| step.erasure_id == id);
+        of_kind(CaseStepKind::ErasureRequested).any(|step| !is_cancelled(&step.erasure_id))
+    }
+
     pub(super) fn is_confirmed(&self) -> bool {
         self.has(CaseStepKind::IdentityConfirmed)
     }

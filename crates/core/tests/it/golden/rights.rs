@@ -200,5 +200,5 @@ fn rejections_and_collections_keep_their_numbers() {
         );
     }
     let tags: Vec<u8> = Collection::ALL.iter().map(|known| *known as u8).collect();
-    assert_eq!(tags, (1..=17).chain(32..=44).collect::<Vec<u8>>());
+    assert_eq!(tags, (1..=18).chain(32..=44).collect::<Vec<u8>>());
 }

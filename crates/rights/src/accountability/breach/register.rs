@@ -4,7 +4,7 @@ use eunoe_chat::gate::subject::{ID_BYTES, TEXT_BYTES_MAX};
 use eunoe_chat::ledger::names::accessor;
 use eunoe_chat::page_token::{decode_token, encode_token};
 use eunoe_chat::records::{Opened, is_conflict, retry_conflicts, unchanged};
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_chat::wire::{bounded, id16, optional_time, stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
@@ -181,7 +181,10 @@ impl AccountabilityService {
             BreachScope::Unspecified => return Err(ApiError::invalid("scope", "must be a known scope")),
             BreachScope::Reader => {
                 let reader = self.gate.subject(tenant_id, "target", &request.target).await?;
-                readers = self.gate.keys(&reader, Reach::Named)?.in_use;
+                readers = self
+                    .gate
+                    .keys(&reader, Reach::Named)?
+                    .without_waiting(Waiting::NotServed);
                 let missing = || ApiError::not_found("target", "nothing is stored about such a reader");
                 let first = readers.first().copied().ok_or_else(missing)?;
                 breach.reader = Some(accessor(

@@ -9,7 +9,7 @@ use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::messaging::attachment::send::CHUNK_BYTES;
 use eunoe_chat::storage::attachment::stored;
 use eunoe_chat::storage::content::PartContent;
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_chat::storage::scan;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{self, ConversationRow, MessageRow, ParticipantKind};
@@ -278,7 +278,7 @@ impl Export {
                     self.rights
                         .gate
                         .resolve(&tenant, reference, Reach::Named)?
-                        .in_use
+                        .without_waiting(Waiting::NotServed)
                         .iter()
                         .any(|kid| scope.own.contains(kid)),
                 );

@@ -1,5 +1,6 @@
 //! Starts an export, and ends it as soon as any of its data is erased.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use eunoe_chat::call::caller::{Caller, Reader};
@@ -10,7 +11,8 @@ use eunoe_chat::inventory::{self, Duty, Value};
 use eunoe_chat::ledger::buffer::Object;
 use eunoe_chat::messaging::ConversationView;
 use eunoe_chat::records::retry_conflicts;
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{Reach, Waiting};
+use eunoe_chat::storage::scan::Conversations;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::Viewer;
 use eunoe_proto::policy::LegalBasis;
@@ -21,6 +23,7 @@ use futures::stream::{self, BoxStream, StreamExt as _};
 use tokio::sync::mpsc;
 
 use crate::cases::store::CaseOf;
+use crate::stored::fence_of;
 use crate::subjects::RightsService;
 
 /// Number of items that wait for a slow caller.
@@ -89,7 +92,10 @@ impl RightsService {
             return Err(Refusal::RestoreUnconfirmed.into());
         }
         self.context.barrier_of_all().await?;
-        let own = self.gate.keys(&subject, Reach::Owned)?.in_use;
+        let own = self
+            .gate
+            .keys(&subject, Reach::Owned)?
+            .without_waiting(Waiting::HandledApart);
         if own.is_empty() {
             return Err(ApiError::erased());
         }
@@ -177,6 +183,7 @@ impl Export {
         self.send_record(Item::Header(header)).await?;
         self.send_records().await?;
         self.send_conversations().await?;
+        self.summary.waiting_erasures = self.count_waiting_erasures().await?;
         retry_conflicts(|| rights.cases.note_action(&self.case)).await?;
         let step = CaseStep {
             kind: CaseStepKind::Exported.into(),
@@ -192,6 +199,27 @@ impl Export {
         // The summary claims that the export is complete, so every acknowledged erasure must be known.
         rights.context.keys.barrier().await?;
         self.send_record(Item::Summary(self.summary)).await
+    }
+
+    /// Counts the erasures that keep some of the person's data out of the export, and can still be cancelled.
+    async fn count_waiting_erasures(&self) -> ApiResult<u64> {
+        let context = &self.rights.context;
+        let mut erasures = BTreeSet::new();
+        let mut note = |kid| {
+            let waiting = fence_of(context, kid)?.filter(|(_, row)| row.is_waiting());
+            erasures.extend(waiting.map(|(id, _)| id));
+            ApiResult::Ok(())
+        };
+        for kid in self.rights.gate.keys(&self.subject, Reach::Owned)?.waiting() {
+            note(*kid)?;
+        }
+        for person in self.own.iter() {
+            let mut conversations = Conversations::of(&context.groups, *person);
+            while let Some((id, _)) = conversations.next().await? {
+                note(id.kid())?;
+            }
+        }
+        Ok(erasures.len() as u64)
     }
 
     /// Sends an item that these keys decrypted. Fails once the caller has disconnected.

@@ -1,9 +1,12 @@
 //! Places, releases and lists legal holds.
 
+use std::collections::BTreeSet;
+
+use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::propose;
 use eunoe_chat::storage::naming::ConversationName;
 use eunoe_chat::storage::pins;
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_chat::wire::{self, bounded, id16, stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{self, HoldRow, RightsAction, WriteRecords};
@@ -14,9 +17,10 @@ use eunoe_proto::rights::{
     Hold, HoldGround, ListHoldsRequest, ListHoldsResponse, PlaceHoldRequest, PlaceHoldResponse,
     ReleaseHoldRequest, ReleaseHoldResponse,
 };
-use eunoe_types::{ConversationId, HoldId, Kid, TenantId, limits};
+use eunoe_types::{ConversationId, ErasureId, HoldId, Kid, TenantId, limits};
 
 use super::waiting::defer_waiting;
+use crate::stored::fence_of;
 use crate::subjects::RightsService;
 
 /// Maximum bytes of a hold's note, which keeps the list of all holds below 3 MiB.
@@ -73,14 +77,14 @@ impl RightsService {
             let stored = groups
                 .control()
                 .with_view(|view| control::hold(view, &tenant, &id))??;
-            let mut erasures = pins::settle(groups, tenant, target).await?;
+            let mut erasures = self.settle_hold(tenant_id, tenant, target, &text).await?;
             let mut deferred = Vec::new();
             for id in &erasures {
                 deferred.extend(Box::pin(defer_waiting(self, tenant_id, *id)).await?);
             }
             if !deferred.is_empty() {
                 pins::extend(groups, tenant, pins::Scope::Hold(id)).await?;
-                erasures = pins::settle(groups, tenant, target).await?;
+                erasures = self.settle_hold(tenant_id, tenant, target, &text).await?;
             }
             ApiResult::Ok(PlaceHoldResponse {
                 hold: Some(self.hold_view(id, &stored.unwrap_or(hold))?),
@@ -91,6 +95,73 @@ impl RightsService {
         pinned.await.map_err(ApiError::after_the_effect)
     }
 
+    /// Ends the changes in flight under a new hold. Returns the erasures that have fenced some of what it would cover,
+    /// which includes the earlier keys of a person who has returned.
+    async fn settle_hold(
+        &self,
+        tenant_id: &TenantId,
+        tenant: Kid,
+        target: Kid,
+        hold: &Hold,
+    ) -> ApiResult<BTreeSet<ErasureId>> {
+        let mut erasures = pins::settle(&self.context.groups, tenant, target).await?;
+        if !hold.subject.is_empty() {
+            let subject = self.gate.subject(tenant_id, "subject", &hold.subject).await?;
+            for kid in self.gate.keys(&subject, Reach::Owned)?.waiting() {
+                erasures.extend(fence_of(&self.context, *kid)?.map(|(id, _)| id));
+            }
+        }
+        Ok(erasures)
+    }
+
+    /// Makes a hold's target adopt the other keys of its reference. The hold then finds them as it finds linked visitors.
+    async fn adopt_named_keys(&self, subject: &Subject, target: Kid) -> ApiResult<()> {
+        let covered = Reach::Owned.of(&self.context.groups, &[target])?.all();
+        let mut others = self
+            .gate
+            .keys(subject, Reach::Named)?
+            .without_waiting(Waiting::Reconciled);
+        others.retain(|kid| !covered.contains(kid));
+        if others.is_empty() {
+            return Ok(());
+        }
+        let batch = WriteRecords {
+            adoptions: others.into_iter().map(|other| (target, other)).collect(),
+            ..WriteRecords::default()
+        };
+        propose(&self.context.groups, subject.tenant, RightsAction::Write(batch)).await
+    }
+
+    /// Extends the tenant's holds to a key whose erasure was cancelled, and to its data.
+    pub(in crate::subjects) async fn hold_reinstated(
+        &self,
+        tenant_id: &TenantId,
+        tenant: Kid,
+        kid: Kid,
+    ) -> ApiResult<()> {
+        let groups = &self.context.groups;
+        let reinstated = Reach::Owned.of(groups, &[kid])?.all();
+        for (_, id, row) in groups
+            .control()
+            .with_view(|view| control::holds(view, Some(&tenant)))??
+        {
+            let reference = self.hold_view(id, &row)?.subject;
+            if row.is_released || reference.is_empty() {
+                continue;
+            }
+            let keys = self.context.known_tenant(tenant_id).await?;
+            let named = self.gate.resolve(&keys, &reference, Reach::Named)?.all();
+            drop(keys);
+            if named.iter().any(|kid| reinstated.contains(kid)) {
+                let subject = self.gate.subject(tenant_id, "subject", &reference).await?;
+                self.adopt_named_keys(&subject, row.target).await?;
+            }
+        }
+        pins::extend(groups, tenant, pins::Scope::Keys(&[kid]))
+            .await
+            .map(drop)
+    }
+
     /// Returns the key of a hold's target, and the hold with the field that names it.
     async fn hold_target(&self, tenant_id: &TenantId, target: Option<Target>) -> ApiResult<(Kid, Hold)> {
         let mut hold = Hold::default();
@@ -98,21 +169,14 @@ impl RightsService {
             Some(Target::Subject(reference)) => {
                 let subject = self.gate.subject(tenant_id, "subject", &reference).await?;
                 let named = self.gate.keys(&subject, Reach::Named)?;
-                if named.in_use.is_empty() && !named.fenced.is_empty() {
+                if subject.current_key().is_none() && !named.waiting().is_empty() {
                     return Err(ApiError::precondition(
                         "ERASED",
                         "the person is being erased; cancel that erasure first",
                     ));
                 }
                 let kid = subject.kid()?;
-                if named.in_use.len() > 1 {
-                    // The hold finds the person's other keys as it finds linked visitors.
-                    let batch = WriteRecords {
-                        adoptions: named.in_use[1..].iter().map(|other| (kid, *other)).collect(),
-                        ..WriteRecords::default()
-                    };
-                    propose(&self.context.groups, subject.tenant, RightsAction::Write(batch)).await?;
-                }
+                self.adopt_named_keys(&subject, kid).await?;
                 hold.subject = subject.reference;
                 return Ok((kid, hold));
             }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use eunoe_chat::records::Records;
 use eunoe_chat::storage::held;
+use eunoe_chat::storage::reach::Standing;
 use eunoe_chat::storage::scan::{self, Conversations, SealedMessage};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{ConversationOf, ConversationRow, Profile, VersionsUnderKey};
@@ -22,6 +23,8 @@ pub(crate) type Done = BTreeMap<Kid, Left>;
 pub(crate) struct Left {
     /// The number of holds that the tenant had released by then.
     releases: u64,
+    /// The number of the last reinstatement by then. What was fenced could not be redacted.
+    reinstatements: u64,
     /// The restricted people who have data under it.
     people: BTreeSet<Kid>,
     /// The conversations that may have messages under it.
@@ -61,6 +64,7 @@ fn expired_keys(view: &dyn StateView, tenant: &Kid) -> Result<Vec<(Kid, u64)>, F
 /// Removes the expired content that nothing keeps, under the day keys that are kept. Returns those keys.
 pub(crate) async fn remove_unkept(records: Records<'_>, before: &Done) -> ApiResult<Done> {
     let control = records.groups.control();
+    let reinstatements = control.with_view(control::reinstated)??.number;
     let mut done = Done::new();
     let mut after = None;
     while let Some((tenant, _)) = control.with_view(|view| control::next_bucket_class(view, after))?? {
@@ -69,9 +73,8 @@ pub(crate) async fn remove_unkept(records: Records<'_>, before: &Done) -> ApiRes
         for (day, releases) in control.with_view(|view| expired_keys(view, &tenant))?? {
             let is_restricted = |kid: &Kid| clearance.is_restricted(*kid).unwrap_or(true);
             let earlier = before.get(&day);
-            if let Some(left) =
-                earlier.filter(|it| it.releases == releases && it.people.iter().all(is_restricted))
-            {
+            let is_current = |it: &&Left| it.releases == releases && it.reinstatements == reinstatements;
+            if let Some(left) = earlier.filter(|it| is_current(it) && it.people.iter().all(is_restricted)) {
                 done.insert(day, left.clone());
                 continue;
             }
@@ -83,7 +86,14 @@ pub(crate) async fn remove_unkept(records: Records<'_>, before: &Done) -> ApiRes
                 let mut left = redact_day(records, tenant, day, earlier).await?;
                 left.people
                     .extend(delete_records(records, &clearance, day).await?);
-                done.insert(day, Left { releases, ..left });
+                done.insert(
+                    day,
+                    Left {
+                        releases,
+                        reinstatements,
+                        ..left
+                    },
+                );
             }
         }
         tokio::task::coop::consume_budget().await;
@@ -120,7 +130,11 @@ async fn redact_messages(
     left: &mut Left,
 ) -> ApiResult<()> {
     let groups = records.groups;
-    if !groups.is_in_use(id.kid())? || held::is_held(groups, tenant, &id).await? {
+    let standing = Standing::of(groups, id.kid())?;
+    if standing == Standing::Gone {
+        return Ok(());
+    }
+    if standing == Standing::Waiting || held::is_held(groups, tenant, &id).await? {
         left.conversations.push(id);
         return Ok(());
     }

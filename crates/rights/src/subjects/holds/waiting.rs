@@ -5,6 +5,7 @@ use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::Capability;
 use eunoe_core::control::{CancelErasure, Command, ErasureRow, Reply, RequestErasure};
 use eunoe_proto::record::Job;
+use eunoe_proto::rights::{CaseStep, CaseStepKind};
 use eunoe_types::{ErasureId, Fault, TenantId, limits};
 
 use crate::cascade::covered;
@@ -80,10 +81,20 @@ pub(super) async fn defer_waiting(
     }
     rights.context.propagate_fences().await?;
     rights.finish_reinstatement(kid, &people).await?;
-    let id = request.id;
+    let new_id = request.id;
     let people = covered(groups, &request)?.all();
     rights
         .note_erasure(&Order::new(Cause::Request, request), &people)
         .await?;
-    Ok(Some(id))
+    // A closed case would otherwise show only the cancellation.
+    let step = CaseStep {
+        kind: CaseStepKind::ErasureRequested.into(),
+        erasure_id: new_id.to_string(),
+        ..CaseStep::default()
+    };
+    rights
+        .cases
+        .note_in_cases_of_erasure(kid, &people, &id, None, step)
+        .await?;
+    Ok(Some(new_id))
 }

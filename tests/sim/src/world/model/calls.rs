@@ -4,6 +4,7 @@ use eunoe_chat::call::requester::RequesterIdentity;
 use eunoe_chat::messaging::{
     Annotation, Caller, ConversationName, MessageInput, NewConversation, PartContent, PartInput, Person,
 };
+use eunoe_chat::retention_rules::NewRetention;
 use eunoe_chat::wire::timestamp;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control::DEFAULT_CLASS;
@@ -16,7 +17,7 @@ use eunoe_proto::{accountability, desk};
 use eunoe_rights::erasure::cancel::ErasureCanceller;
 use eunoe_rights::erasure::request::{ErasureRequest, ErasureTarget};
 use eunoe_rights::subjects::RightsService;
-use eunoe_types::{ConversationId, ErasureId, Role, TenantId, TimeMs};
+use eunoe_types::{ConversationId, ErasureId, RetentionPeriods, Role, TenantId, TimeMs};
 
 use super::ops::{By, Chat, Op, Outcome, Purpose, Step, Wait, Who};
 
@@ -73,7 +74,7 @@ pub(super) fn name(purpose: Purpose) -> String {
     format!("{purpose:?}").to_lowercase()
 }
 
-fn requester(by: By) -> RequesterIdentity {
+pub(super) fn requester(by: By) -> RequesterIdentity {
     RequesterIdentity {
         name: format!("{by:?}"),
         by_token: false,
@@ -181,6 +182,24 @@ impl Calls {
         .map(drop)
     }
 
+    /// Makes messages expire after this many days, if any.
+    pub(super) async fn put_retention(&self, days: Option<u32>) -> ApiResult<()> {
+        let Some(message_days) = days else { return Ok(()) };
+        let rule = NewRetention {
+            name: DEFAULT_CLASS.into(),
+            periods: RetentionPeriods {
+                message_days,
+                closed_days: None,
+            },
+            after: None,
+        };
+        self.services
+            .retention
+            .put_retention(&self.tenant, rule)
+            .await
+            .map(drop)
+    }
+
     /// Performs an operation on what `id` names, and returns the id of what it concerns.
     pub(super) async fn perform(&self, (by, op): Step, id: String) -> ApiResult<String> {
         let service = &self.services.rights;
@@ -191,7 +210,7 @@ impl Calls {
         let staff = if by == By::Dpo { DPO } else { PLATFORM };
         let front_end = if by == By::Dpo { PLATFORM } else { anyone };
         match op {
-            Op::Write(chat) => Box::pin(self.write(chat, &id)).await?,
+            Op::Write(chat) => drop(Box::pin(self.write(chat, &id, &id)).await?),
             Op::Consent(_) => Box::pin(self.consent(subject, front_end)).await?,
             Op::Start(..) => Box::pin(self.start(who, &id, front_end)).await?,
             Op::Withdraw(_) => {
@@ -298,9 +317,9 @@ impl Calls {
             .map(drop)
     }
 
-    async fn cancel(&self, id: &str) -> ApiResult<()> {
+    pub(super) async fn cancel(&self, id: &str) -> ApiResult<()> {
         let by = ErasureCanceller {
-            is_dpo: true,
+            caller: DPO.clone(),
             person: requester(By::Dpo),
         };
         self.services
@@ -367,20 +386,34 @@ impl Calls {
             .id)
     }
 
-    /// Requests an erasure, and returns its id also if it is deferred. `known` is that of an earlier deferral.
-    async fn erase(&self, by: By, who: Who, wait: Wait, known: String) -> ApiResult<String> {
-        let before = self.deferred().await?;
-        let request = ErasureRequest {
-            target: ErasureTarget::Subject(reference(who)),
+    /// Returns a request for an erasure that can be cancelled for longer than any sequence takes.
+    pub(super) fn waiting_erasure(target: ErasureTarget, by: By) -> ErasureRequest {
+        ErasureRequest {
+            target,
             request_id: String::new(),
             reason: 1,
             urgent: true,
-            hold_s: if wait == Wait::None { 0 } else { 30 * DAY_S },
+            hold_s: 30 * DAY_S,
             nonce: None,
             includes_others: false,
             may_start: true,
             own_ids: by == By::Person,
             person: requester(by),
+        }
+    }
+
+    /// Requests an erasure. Returns its id, unless another erasure covers the target already.
+    pub(super) async fn request_own_erasure(&self, request: ErasureRequest) -> ApiResult<Option<String>> {
+        let response = Box::pin(self.services.erasure.erase(&self.tenant, DPO, request)).await?;
+        Ok((response.view.row.hold_s > 0).then(|| response.view.id.to_string()))
+    }
+
+    /// Requests an erasure, and returns its id also if it is deferred. `known` is that of an earlier deferral.
+    async fn erase(&self, by: By, who: Who, wait: Wait, known: String) -> ApiResult<String> {
+        let before = self.deferred().await?;
+        let request = ErasureRequest {
+            hold_s: if wait == Wait::None { 0 } else { 30 * DAY_S },
+            ..Self::waiting_erasure(ErasureTarget::Subject(reference(who)), by)
         };
         match Box::pin(
             self.services
@@ -446,9 +479,9 @@ impl Calls {
             .map(drop)
     }
 
-    /// Creates a conversation with the reference `text`, appends that text, and annotates it with that text.
-    async fn write(&self, chat: Chat, text: &str) -> ApiResult<()> {
-        let id = self.create(chat, text).await?;
+    /// Creates a conversation, appends a text, and annotates it with that text.
+    pub(super) async fn write(&self, chat: Chat, reference: &str, text: &str) -> ApiResult<ConversationId> {
+        let id = self.create(chat, reference).await?;
         let own = || message(id, chat, ParticipantKind::Visitor, text);
         let root = Box::pin(self.services.chat.append(&self.tenant, own())).await?;
         let annotation = MessageInput {
@@ -480,7 +513,7 @@ impl Calls {
             PLATFORM,
             &change,
         ))
-        .await
-        .map(drop)
+        .await?;
+        Ok(id)
     }
 }

@@ -3,6 +3,7 @@
 //! able to end every blocked state.
 
 mod calls;
+pub mod cancelled;
 mod compare;
 mod erasures;
 mod expected;
@@ -111,20 +112,34 @@ impl World {
 
     /// Runs sequences concurrently, and returns the shortest failure.
     fn run_batch(&mut self, sequences: Vec<Vec<Step>>) -> Result<Result<(), Failure>, String> {
+        let mut results = self.run_in_own_tenants(sequences, |sequence, ops| async move {
+            let result = Box::pin(sequence.run(&ops)).await;
+            result.map_err(|(length, violation)| Failure {
+                ops: ops[..length].to_vec(),
+                violation,
+            })
+        })?;
+        results.sort_by_key(|result| result.as_ref().err().map(|failure| failure.ops.len()));
+        Ok(results.into_iter().collect())
+    }
+
+    /// Runs each input concurrently in a new tenant. Two weeks pass once all have asked for that or have ended.
+    fn run_in_own_tenants<I, F>(
+        &mut self,
+        inputs: Vec<I>,
+        run: impl Fn(Sequence, I) -> F,
+    ) -> Result<Vec<F::Output>, String>
+    where
+        F: Future<Output: Send + 'static> + Send + 'static,
+    {
         let running = Arc::new(());
         let passed = CancellationToken::new();
-        let runs = sequences.into_iter().enumerate().map(|(number, ops)| {
+        let runs = inputs.into_iter().enumerate().map(|(number, input)| {
             let sequence = Sequence {
                 days: (Some(Arc::clone(&running)), passed.clone()),
                 ..self.sequence(number)
             };
-            async move {
-                let result = Box::pin(sequence.run(&ops)).await;
-                result.map_err(|(length, violation)| Failure {
-                    ops: ops[..length].to_vec(),
-                    violation,
-                })
-            }
+            run(sequence, input)
         });
         let batch = self.clients.spawn(join_all(runs.collect::<Vec<_>>()));
         self.run_until(BATCH_MAX, |_| Arc::strong_count(&running) == 1);
@@ -137,11 +152,7 @@ impl World {
             passed.cancel();
         }
         self.run_until_finished(BATCH_MAX, &batch);
-        let mut results = batch
-            .now_or_never()
-            .ok_or("the sequences did not end")?
-            .map_err(|error| error.to_string())?;
-        results.sort_by_key(|result| result.as_ref().err().map(|failure| failure.ops.len()));
-        Ok(results.into_iter().collect())
+        let results = batch.now_or_never().ok_or("the sequences did not end")?;
+        results.map_err(|error| error.to_string())
     }
 }

@@ -61,6 +61,18 @@ impl Calls {
 
     /// Returns where reads of the conversation with the reference `text` return that text.
     pub(super) async fn read(&self, text: &str, purpose: Purpose, by: &Caller) -> ApiResult<Served> {
+        self.read_named(ConversationName::ExternalRef(text.to_owned()), text, purpose, by)
+            .await
+    }
+
+    /// Likewise, for a conversation with any name.
+    pub(super) async fn read_named(
+        &self,
+        chat: ConversationName,
+        text: &str,
+        purpose: Purpose,
+        by: &Caller,
+    ) -> ApiResult<Served> {
         let request = PageRequest {
             only: Vec::new(),
             view: Some(PageView::Roots),
@@ -69,7 +81,6 @@ impl Calls {
             size: 1,
         };
         let service = &self.services.chat;
-        let chat = ConversationName::ExternalRef(text.to_owned());
         let purpose = name(purpose);
         let page = service
             .messages(&self.tenant, by, &chat, &purpose, request)

@@ -76,7 +76,7 @@ impl Caller {
         let call = self.ledger.start(self.client, node, Operation::Cancel(number));
         let name = names::tenant(tenant);
         let by = ErasureCanceller {
-            is_dpo: true,
+            caller: names::DPO,
             person: names::requester("dpo"),
         };
         let result = self

@@ -1,12 +1,13 @@
 //! Converts between the numbers in a history and the names that the servers use.
 
+use eunoe_chat::call::caller::Caller;
 use eunoe_chat::call::requester::RequesterIdentity;
 use eunoe_chat::messaging::{
     MaybeErased, MessageView, NewConversation, PartContent, PartInput, ParticipantView, Person as Named,
 };
 use eunoe_core::control::DEFAULT_CLASS;
 use eunoe_core::data::{ParticipantKind, Profile as Owner, RevisionState};
-use eunoe_types::{AttachmentId, TenantId, limits};
+use eunoe_types::{AttachmentId, Role, TenantId, limits};
 use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};
 
@@ -14,6 +15,12 @@ use crate::history::{Content, Create, Person, Profile, Request, Row, Tenant, Tex
 
 /// The purpose for all writes and reads.
 pub(super) const PURPOSE: &str = "support";
+/// The caller who cancels erasures.
+pub(super) const DPO: Caller = Caller {
+    role: Role::Dpo,
+    name: None,
+    country: None,
+};
 /// The tenant whose conversations expire some days after their messages, or after they are closed.
 pub(super) const EXPIRING_TENANT: Tenant = Tenant(100);
 /// The retention class of its SUPPORT conversations, whose messages expire by day.

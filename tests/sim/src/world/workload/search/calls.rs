@@ -171,7 +171,7 @@ impl Call {
             }
             Self::Cancel(id) => {
                 let by = ErasureCanceller {
-                    is_dpo: true,
+                    caller: names::DPO,
                     person: names::requester("dpo"),
                 };
                 return Box::pin(services.erasure.cancel_erasure(tenant, &id, &by))
