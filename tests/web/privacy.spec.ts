@@ -121,7 +121,21 @@ test("an expired link, a changed one and another person's are refused", async ({
   expect([copy.includes("anna@example.org"), copy.includes("ben@example.org")]).toEqual([true, false]);
   expect((await post(anna, "erase", form)).status).toBe(303);
   expect([await shop.serves("anna"), await shop.serves("ben"), await rival.serves("anna")]).toEqual([false, true, true]);
-  for (const path of ["ticket", "receipt"]) expect((await ben.request.get(urls[1] + path)).status()).toBe(404);
+  for (const path of ["ticket", "linked-tickets", "receipt"]) expect((await ben.request.get(urls[1] + path)).status()).toBe(404);
+});
+
+test("a person who erases their data also gets the tickets of their linked visitors", async ({ office, signIn, browse }) => {
+  const shop = await office.tenant("linked");
+  await shop.addPerson("anna", "anna@example.org");
+  await shop.addPerson("phone");
+  await shop.link("phone", "anna");
+  const dpo = await signIn(shop.account("dpo", "Dana"));
+  await openCase(dpo, "anna@example.org");
+  const page = await browse(await createLink(dpo));
+  await follow(link(page, "Erase my data…"));
+  await follow(button(page, "Erase my data now"));
+  const archive = await download(link(page, "Download the tickets of your earlier anonymous visits"));
+  expect(Object.keys(unpack(archive.buffer))).toEqual([expect.stringMatching(/\.eunoe-ticket\.1$/)]);
 });
 
 test("a person asks for a full copy, and the answer has the letter and the export", async ({ office, signIn, browse }) => {

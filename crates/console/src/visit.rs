@@ -6,16 +6,18 @@ use std::time::Duration;
 use eunoe_cli_common::context::tenant_client_as;
 use eunoe_cli_common::encoding::hex;
 use eunoe_cli_common::options::Global;
-use eunoe_client::Client;
+use eunoe_client::{Client, RequestedErasure};
 use eunoe_evidence::Policy;
 use eunoe_types::Role;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::Semaphore;
 
+use crate::download;
 use crate::expiring::Expiring;
 use crate::gate::Gate;
 use crate::problem::{Problem, ask};
 use crate::query::Query;
+use crate::reply::Reply;
 use crate::sign_in::SignIn;
 
 /// How long the console keeps an erasure's ticket, which names the erased person.
@@ -29,6 +31,28 @@ pub(crate) struct Ticket {
     pub(crate) text: String,
     /// The tickets of the person's linked visitors.
     pub(crate) linked: Vec<String>,
+}
+
+impl Ticket {
+    /// Takes all tickets from the response to a request, if it has any.
+    pub(crate) fn of(requested: RequestedErasure) -> Option<Self> {
+        Some(Self {
+            erasure: requested.erasure.id,
+            text: requested.ticket?,
+            linked: requested.linked_tickets,
+        })
+    }
+
+    /// Returns an archive with the tickets of the linked visitors, named as `eunoe subject erase` names them.
+    pub(crate) fn linked_archive(self) -> Result<Reply, Problem> {
+        let erasure = self.erasure;
+        let names = (1..).map(|number: u64| format!("{erasure}.eunoe-ticket.{number}"));
+        download::finish(
+            download::empty(),
+            &format!("linked-tickets-{erasure}.zip"),
+            names.zip(self.linked),
+        )
+    }
 }
 
 /// What all requests share.

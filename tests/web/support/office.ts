@@ -1,6 +1,6 @@
 // Three nodes that trust providers and a shop, and consoles with TLS and sign-in. Specs that use them import `test` from here.
 import { type ChildProcess, execFile, spawn } from "node:child_process";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -149,6 +149,15 @@ export class Tenant {
     await this.eunoe("conversation create --purpose support --visitor", reference, ...chat);
     await this.eunoe("append --from visitor --text", `${text}, ${SECRET}`, ...chat);
     if (email) await this.eunoe("subject set --purpose support", reference, `email=${email}`);
+  }
+
+  /** Links a visitor to a person, after changing the sample policy to allow that. */
+  async link(visitor: string, person: string) {
+    const sample = await readFile(join(ROOT, "data/sample-policy.toml"), "utf8");
+    const file = this.office.file(`${this.name}-policy.toml`);
+    await writeFile(file, sample.replace('basis = "contract"', 'basis = "contract"\nlinking = true'));
+    await this.eunoe("policy apply --role dpo", file);
+    await this.eunoe("subject link", visitor, person);
   }
 
   async consentToMarketing(reference: string) {

@@ -61,16 +61,12 @@ pub(super) async fn request(person: &Person<'_>) -> Result<Reply, Problem> {
         .map_err(Problem::from)
     {
         Ok(requested) => {
-            if let Some(text) = requested.ticket {
-                person.visit.console.tickets.insert(
-                    person.token,
-                    Ticket {
-                        erasure: requested.erasure.id,
-                        text,
-                        linked: Vec::new(),
-                    },
-                    TICKET_LIFETIME,
-                );
+            if let Some(ticket) = Ticket::of(requested) {
+                person
+                    .visit
+                    .console
+                    .tickets
+                    .insert(person.token, ticket, TICKET_LIFETIME);
             }
         }
         Err(problem) if problem.is_deferral || problem.reason == "ERASED" => {}
@@ -120,6 +116,9 @@ pub(super) async fn progress(person: &Person<'_>) -> Result<Markup, Problem> {
             p.actions {
                 @if issued.is_some() { a.button.primary href=(person.href("receipt")) { (l.text("get_receipt")) } }
                 a.button href=(person.href("ticket")) { (l.text("get_ticket")) }
+                @if !ticket.linked.is_empty() {
+                    a.button href=(person.href("linked-tickets")) { (l.text("get_linked_tickets")) }
+                }
             }
             @if issued.is_some() { p { a href="verify" { (l.text("verify_yourself")) } ". " (l.text("verify_about")) } }
         },
@@ -146,10 +145,19 @@ pub(super) async fn receipt(person: &Person<'_>) -> Result<(String, String), Pro
     Ok((format!("{}.eunoe-receipt", ticket.erasure), receipt))
 }
 
-pub(super) async fn ticket(person: &Person<'_>) -> Result<(String, String), Problem> {
+/// The tickets name the person, so a node must still accept the link.
+async fn readable(person: &Person<'_>) -> Result<Ticket, Problem> {
     let ticket = kept(person)?;
     let client = person.visit.client().await?;
-    // The ticket names the person, so a node must still accept the link.
     ask(client.erasures().with_ticket(&ticket.text).get(&ticket.erasure)).await?;
+    Ok(ticket)
+}
+
+pub(super) async fn ticket(person: &Person<'_>) -> Result<(String, String), Problem> {
+    let ticket = readable(person).await?;
     Ok((format!("{}.eunoe-ticket", ticket.erasure), ticket.text))
+}
+
+pub(super) async fn linked_tickets(person: &Person<'_>) -> Result<Reply, Problem> {
+    readable(person).await?.linked_archive()
 }

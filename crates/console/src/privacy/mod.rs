@@ -67,6 +67,7 @@ fn route<'a>(person: &'a Person<'a>, path: &str, is_post: bool) -> Option<Handle
         (false, "/erase") => handler(erasure::preview(person)),
         (false, "/receipt") => handler(erasure::receipt(person)),
         (false, "/ticket") => handler(erasure::ticket(person)),
+        (false, "/linked-tickets") => handler(erasure::linked_tickets(person)),
         (false, "/verify") => handler(async { Ok(verifier::page()) }),
         (false, _) => handler(async { Err::<Reply, _>(Problem::not_found("")) }),
         (true, "/export") => handler(home::export(person)),

@@ -89,16 +89,8 @@ pub(crate) async fn request(visit: &Visit) -> Result<Reply, Problem> {
         .map_err(Problem::from)
     {
         Ok(requested) => {
-            if let Some(text) = requested.ticket {
-                visit.console.tickets.insert(
-                    &case.id,
-                    Ticket {
-                        erasure: requested.erasure.id,
-                        text,
-                        linked: requested.linked_tickets,
-                    },
-                    TICKET_LIFETIME,
-                );
+            if let Some(ticket) = Ticket::of(requested) {
+                visit.console.tickets.insert(&case.id, ticket, TICKET_LIFETIME);
             }
         }
         Err(problem) if problem.is_deferral => {}

@@ -50,15 +50,9 @@ pub(crate) async fn ticket(visit: &Visit) -> Result<(String, String), Problem> {
     Ok((format!("{}.eunoe-ticket", ticket.erasure), ticket.text))
 }
 
-/// Returns an archive with the tickets of the person's linked visitors, named as `eunoe subject erase` names them.
+/// Returns an archive with the tickets of the person's linked visitors.
 pub(crate) async fn linked_tickets(visit: &Visit) -> Result<Reply, Problem> {
-    let Ticket { erasure, linked, .. } = readable_ticket(visit).await?;
-    let names = (1..).map(|number: u64| format!("{erasure}.eunoe-ticket.{number}"));
-    download::finish(
-        download::empty(),
-        &format!("linked-tickets-{erasure}.zip"),
-        names.zip(linked),
-    )
+    readable_ticket(visit).await?.linked_archive()
 }
 
 pub(crate) async fn confirmation(visit: &Visit) -> Result<(String, String), Problem> {
