@@ -46,6 +46,8 @@ struct LinkFaults {
     cut: Option<u64>,
     /// The node that no other node can call.
     uncallable: Option<u64>,
+    /// The node to which no new connection can be opened.
+    unconnectable: Option<u64>,
     /// The node whose links are slow, and the delay added in each direction.
     delayed: Option<(u64, Duration)>,
 }
@@ -76,6 +78,7 @@ impl Links {
         self.faults.send_modify(|faults| {
             faults.cut = node;
             faults.uncallable = None;
+            faults.unconnectable = None;
         });
     }
 }
@@ -102,7 +105,19 @@ impl Cluster {
         links.faults.send_modify(|faults| faults.uncallable = Some(node));
     }
 
-    /// Ends [`Self::cut_off`] and [`Self::block_calls_to`], and delivers the traffic that was held back.
+    /// Closes each new connection to `node`, as an expired certificate would. The open ones keep working.
+    ///
+    /// # Panics
+    ///
+    /// If the cluster was not started as [`Setup::cuttable`](super::Setup::cuttable).
+    pub fn refuse_new_connections_to(&self, node: u64) {
+        let links = self.links.as_ref().expect("the cluster is cuttable");
+        links
+            .faults
+            .send_modify(|faults| faults.unconnectable = Some(node));
+    }
+
+    /// Ends the faults above, and delivers the traffic that was held back.
     ///
     /// # Panics
     ///
@@ -208,6 +223,9 @@ fn peer_address(file: &Path) -> Option<SocketAddr> {
 }
 
 async fn connect(stream: TcpStream, to: SocketAddr, ends: [u64; 2], faults: watch::Receiver<LinkFaults>) {
+    if faults.borrow().unconnectable == Some(ends[1]) {
+        return;
+    }
     wait_until_healed(&faults, ends).await;
     // If the node is not listening, the caller sees its connection close.
     let Ok(onward) = TcpStream::connect(to).await else {

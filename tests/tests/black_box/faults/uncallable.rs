@@ -83,6 +83,34 @@ async fn a_leader_that_cannot_be_called_gives_up_every_group() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_link_counts_only_if_a_new_connection_would_work() {
+    let cluster = Cluster::start_with(Setup {
+        cuttable: true,
+        ..Setup::default()
+    })
+    .await;
+    let operator = cluster.operator_of(1).await;
+    let may_stop = async |node| operator.cluster().check_stop(vec![node]).await.unwrap().ok;
+    until_true("node 2 may stop", async || may_stop(2).await).await;
+
+    cluster.refuse_new_connections_to(3);
+    until_true("node 2 must not stop", async || !may_stop(2).await).await;
+    let status = cluster.status_of(1).await;
+    assert!(status.nodes[2].reachable, "the open connection works");
+    let is_broken = |to| {
+        status
+            .links
+            .iter()
+            .any(|it| it.to_node_id == to && it.round_trip_us.is_none())
+    };
+    assert_eq!([1, 2, 3].map(is_broken), [false, false, true]);
+    until_true("node 3 may stop", async || may_stop(3).await).await;
+
+    cluster.heal();
+    until_true("node 2 may stop again", async || may_stop(2).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn two_nodes_serve_after_a_restart_of_all_with_one_at_another_address() {
     let mut cluster = Cluster::start().await;
     let chats = create_chats(&cluster).await;
