@@ -103,20 +103,21 @@ impl Plan {
     /// earlier in it, and what the other run has already removed.
     fn leave_out_late_protection(&mut self) {
         let mut may_be_due = false;
-        self.calls.retain(|number, (_, op)| match op {
-            _ if !self.waits_during.contains(number) => true,
-            Op::Hold(_) | Op::Restrict(_) | Op::Link { .. } => !may_be_due,
-            Op::Days
-            | Op::Withdraw(_)
-            | Op::Object(..)
-            | Op::Close(..)
-            | Op::Complete(..)
-            | Op::Lift(_)
-            | Op::Release(_) => {
-                may_be_due = true;
-                true
+        self.calls.retain(|number, (_, op)| {
+            if !self.waits_during.contains(number) {
+                return true;
             }
-            _ => true,
+            may_be_due |= matches!(
+                op,
+                Op::Days
+                    | Op::Withdraw(_)
+                    | Op::Object(..)
+                    | Op::Close(..)
+                    | Op::Complete(..)
+                    | Op::Lift(_)
+                    | Op::Release(_)
+            );
+            !(may_be_due && matches!(op, Op::Hold(_) | Op::Restrict(_) | Op::Link { .. }))
         });
     }
 
@@ -125,16 +126,17 @@ impl Plan {
         let family = self.family();
         let mut objected = Vec::new();
         let mut may_be_closed = Vec::new();
-        self.calls.retain(|number, (_, op)| match *op {
-            Op::Object(who, purpose) if family.contains(&who) => {
-                objected.push(purpose);
-                !(self.waits_during.contains(number) && may_be_closed.contains(&purpose))
-            }
-            Op::Close(..) => {
+        self.calls.retain(|number, (_, op)| {
+            if let Op::Close(..) = op {
                 may_be_closed.append(&mut objected);
-                true
             }
-            _ => true,
+            if let Op::Object(who, purpose) = *op
+                && family.contains(&who)
+            {
+                objected.push(purpose);
+                return !(self.waits_during.contains(number) && may_be_closed.contains(&purpose));
+            }
+            true
         });
     }
 

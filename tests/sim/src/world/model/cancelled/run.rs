@@ -129,6 +129,10 @@ impl Run {
         Ok(verdict.await?.ok())
     }
 
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the other calls name nothing that an earlier one created"
+    )]
     async fn perform(&mut self, number: CallNo, (by, op): Step) -> Result<(), Violation> {
         let named = match op {
             Op::Days => return Box::pin(self.let_days_pass()).await,
@@ -179,7 +183,7 @@ impl Run {
         let is_reused = self.plan.takes_reference == Some(number) && !self.erasures.is_empty();
         match self.plan.target {
             Target::Chat(erased) if is_reused => text_of(erased),
-            _ => text_of(number),
+            Target::Chat(_) | Target::Person(_) | Target::Tenant => text_of(number),
         }
     }
 
