@@ -10,6 +10,7 @@ use eunoe_chat::gate::masking::Masking;
 use eunoe_chat::gate::permit::{self, Involvement, Rules};
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::inventory::Value;
+use eunoe_chat::keeping::{Keeping, Removal};
 use eunoe_chat::messaging::ConversationView;
 use eunoe_chat::messaging::desk_state::{merged, stored_details};
 use eunoe_chat::records::{Opened, retry_conflicts, unchanged};
@@ -143,7 +144,8 @@ impl DeskService {
         }
         let (cached, title) = retry_conflicts(|| self.try_update(target, caller, change)).await?;
         if let Some((wanted, stored)) = title {
-            let replaced = retry_conflicts(|| self.replace_first_title(&cached, &wanted, &stored));
+            let removal = Removal::by_change(&*self.gate.rules(cached.tenant())?, target.purpose);
+            let replaced = retry_conflicts(|| self.replace_first_title(&cached, &wanted, &stored, removal));
             replaced.await.map_err(ApiError::after_the_effect)?;
         }
         self.chat
@@ -161,7 +163,7 @@ impl DeskService {
         let cached = self.changeable(target, &Reader::Tenant, false).await?;
         let records = self.context.records();
         let id = &cached.id;
-        let mut loss = Loss::start(records.groups, id).await?;
+        let loss = Loss::start(records.groups, id).await?;
         let prefix = Permitted::for_write(details_name(id));
         let rules = self.gate.rules(cached.tenant())?;
         let stored = stored_details(
@@ -188,6 +190,7 @@ impl DeskService {
         }
         let new = updated(old.clone(), &change)?;
         let lost = lost(&old, &new);
+        let mut unkept = None;
         if !lost.is_empty() {
             let refusal = match lost.contains(&hash(Value::Title, "")) {
                 true => title::HELD,
@@ -195,7 +198,9 @@ impl DeskService {
                     "a legal hold keeps the conversation's labels and fields; only new ones can be added"
                 }
             };
-            loss = loss.unless_held(cached.tenant(), refusal).await?;
+            let owners = loss.owners(Keeping::of(records, cached.tenant())).await?;
+            let verdict = owners.details(Removal::by_change(&rules, target.purpose))?;
+            unkept = Some(verdict.map_err(|keeper| keeper.refusal(refusal))?);
         }
         if let added @ 1.. = new.encoded_len().saturating_sub(old.encoded_len()) {
             self.gate.admit(cached.tenant(), Growth::In(*id, added))?;
@@ -213,12 +218,12 @@ impl DeskService {
         }
         let (name, keys) = self.details_record(&rules, &cached, target.purpose).await?;
         let action = DeskAction::Write(self.details_writes(name, keys, &stored, &change, &new)?);
-        match lost.is_empty() {
-            false => {
+        match unkept {
+            Some(unkept) => {
                 let trace = Trace::Details(self.chat.journal(&cached), &lost);
-                done(&loss.commit(Operation::Desk(*id, action), trace).await?)?;
+                done(&loss.commit(Operation::Desk(*id, action), trace, unkept).await?)?;
             }
-            true => self.apply_action(id, action).await?,
+            None => self.apply_action(id, action).await?,
         }
         Ok((cached, title))
     }

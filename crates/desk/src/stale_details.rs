@@ -2,6 +2,7 @@
 
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::inventory::Value;
+use eunoe_chat::keeping::Unkept;
 use eunoe_chat::messaging::ChatService;
 use eunoe_chat::messaging::conversations::reply_error;
 use eunoe_chat::messaging::desk_state::stored_details;
@@ -65,7 +66,9 @@ pub async fn remove(chat: &ChatService, journal: Journal<'_>) -> ApiResult<u64> 
     }
     let loss = Loss::start(records.groups, &id).await?;
     for action in actions {
-        let reply = loss.commit(Operation::Desk(id, action), Trace::Derived).await?;
+        let reply = loss
+            .commit(Operation::Desk(id, action), Trace::Derived, Unkept::NOTHING_LEFT)
+            .await?;
         if reply != Reply::Done && reply != Reply::Rejected(Rejection::KeyErased) {
             return Err(reply_error(&reply));
         }

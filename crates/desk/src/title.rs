@@ -1,6 +1,7 @@
 //! Replaces the title in a conversation's own row. From cluster version 17 on, a new title is among the
 //! [details](super::details), and this one is only removed.
 
+use eunoe_chat::keeping::{Keeping, Removal, Unkept};
 use eunoe_chat::storage::cache::CachedConversation;
 use eunoe_chat::storage::loss::{Loss, Trace};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
@@ -19,24 +20,35 @@ impl DeskService {
         cached: &CachedConversation,
         wanted: &str,
         stored: &str,
+        removal: Removal,
     ) -> ApiResult<()> {
         let groups = &*self.context.groups;
         let id = &cached.id;
         self.context.barrier_of(groups.of(id)).await?;
-        let mut loss = Loss::start(groups, id).await?;
+        let loss = Loss::start(groups, id).await?;
         let old = self.chat.first_title(id).await?.ok_or_else(ApiError::erased)?;
         if old == wanted || old == stored {
             return Ok(());
         }
-        if !old.is_empty() {
-            loss = loss.unless_held(cached.tenant(), HELD).await?;
-        }
+        let unkept = match old.is_empty() {
+            true => Unkept::NOTHING_LEFT,
+            false => {
+                let owners = loss
+                    .owners(Keeping::of(self.context.records(), cached.tenant()))
+                    .await?;
+                owners.details(removal)?.map_err(|keeper| keeper.refusal(HELD))?
+            }
+        };
         let encrypted = self.chat.encrypt_title(id, stored).await?;
         // The change of the details has journalled the loss.
         let trace = Trace::Details(self.chat.journal(cached), &[]);
         done(
             &loss
-                .commit(Operation::Desk(*id, DeskAction::Rename(&encrypted)), trace)
+                .commit(
+                    Operation::Desk(*id, DeskAction::Rename(&encrypted)),
+                    trace,
+                    unkept,
+                )
                 .await?,
         )
     }

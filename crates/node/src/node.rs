@@ -26,6 +26,7 @@ use eunoe_cluster::time_sync::keeper;
 use eunoe_core::Machine;
 use eunoe_desk::search_index::Indexer;
 use eunoe_raft::{Blocking, NodeParts, PeerTransport, RaftConfig, RaftNode};
+use eunoe_rights::subjects::RightsService;
 use eunoe_store::{LogEngine, StateFactory};
 use eunoe_types::{Fault, GroupId};
 use eunoe_vault::ErasableVault;
@@ -103,8 +104,8 @@ pub struct Node {
     pub rollbacks: Arc<Rollbacks>,
     /// The state of its services.
     pub service_state: ServiceState,
-    /// What its services use, once it has them.
-    context: Arc<OnceLock<Weak<CallContext>>>,
+    /// The service that expiry asks, once the node has it.
+    rights: Arc<OnceLock<Weak<RightsService>>>,
     /// Their search index, which answers peers.
     indexer: Arc<OnceLock<Weak<Indexer>>>,
     backups: BackupHandle,
@@ -168,7 +169,7 @@ impl Node {
             raft,
             readers,
             service_state,
-            context: Arc::default(),
+            rights: Arc::default(),
             indexer: Arc::default(),
             backups,
             rollbacks: parts.rollbacks,
@@ -285,7 +286,7 @@ impl Node {
         shared.spawn(first_share_keys::record(Arc::clone(shared)));
         shared.spawn(expiry::expire_periodically(
             Arc::clone(shared),
-            Arc::clone(&self.context),
+            Arc::clone(&self.rights),
         ));
         shared.spawn(purge::purge(Arc::clone(shared)));
         shared.spawn(upload_gc::drop_stale_uploads(Arc::clone(shared)));
@@ -326,8 +327,8 @@ impl Node {
         let groups = self.shared.groups()?;
         let keys = Keys::new(Arc::clone(&shared.keyring), Arc::clone(&groups), &self.tasks);
         let context = Arc::new(CallContext::new(shared, groups, keys, stopping));
-        self.context.get_or_init(|| Arc::downgrade(&context));
         let services = Services::start(shared, context, self.service_state.clone());
+        self.rights.get_or_init(|| Arc::downgrade(&services.rights));
         self.indexer.get_or_init(|| Arc::downgrade(&services.indexer));
         Ok(services)
     }

@@ -67,6 +67,10 @@ pub enum Sabotage {
     RestlessLeader,
     /// The restriction of a person whose erasure is waiting keeps none of their data.
     WaitingCountsAsGone,
+    /// A completion counts as the person's own decision, so their restriction keeps nothing from it.
+    CompletionAsWithdrawal,
+    /// A purpose key that something keeps also keeps the messages under it that nothing protects.
+    KeptKeyKeepsAll,
 }
 
 /// Whether `fault` is selected. Always false without the feature.

@@ -56,6 +56,12 @@ impl CallContext {
             .await?
     }
 
+    /// Returns the name of a tenant's key, from this node's state. A release before 0.2.0 stored none.
+    pub fn tenant_name(&self, tenant: Kid) -> ApiResult<Option<TenantId>> {
+        let stored = self.records().get::<TenantName>(&record_name(tenant))?;
+        Ok(stored.and_then(|it| TenantId::new(&it.value.name).ok()))
+    }
+
     /// Returns a page of the names of the tenants that are not erased.
     pub async fn tenants(&self, page_token: &str) -> ApiResult<ListTenantsResponse> {
         let (tenants, next_page_token) = self.named_tenants(page_token).await?;

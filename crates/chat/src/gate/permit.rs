@@ -195,7 +195,8 @@ pub fn is_paused(settings: &Settings, decision: &PurposeDecision) -> bool {
             .any(|it| it.name == decision.notice && it.version > decision.notice_version)
 }
 
-/// Whether a person is restricted, on request or because their erasure is deferred.
+/// Whether a person's data is withheld: they are restricted, or their erasure is deferred. What must be kept is
+/// [another question](crate::keeping).
 pub fn is_restricted(status: Option<&Status>) -> bool {
     status.is_some_and(|status| status.restriction.is_some() || status.erasure_deferred)
 }
@@ -247,6 +248,18 @@ pub fn ends(state: PurposeState) -> bool {
         state,
         PurposeState::Withdrawn | PurposeState::ObjectionUpheld | PurposeState::Completed
     )
+}
+
+/// Whether a purpose's last end was the person's own decision, and not a completion.
+pub fn is_ended_by_person(entry: &PurposeStatus) -> bool {
+    match state(entry) {
+        PurposeState::Withdrawn | PurposeState::ObjectionUpheld => true,
+        PurposeState::Completed => false,
+        PurposeState::Unspecified
+        | PurposeState::Active
+        | PurposeState::Consented
+        | PurposeState::Objected => entry.is_ended_by_person,
+    }
 }
 
 /// Whether a state prevents processing.

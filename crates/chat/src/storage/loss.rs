@@ -1,5 +1,5 @@
-//! Every change that removes or overwrites a value is a [`Loss`]: it waits for legal holds, and it names its entry in
-//! the [journal](super::journal) or the reason why it has none.
+//! Every change that removes or overwrites a value is a [`Loss`]: it needs the proof that nothing keeps the value, and
+//! it names its entry in the [journal](super::journal) or the reason why it has none.
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
@@ -7,12 +7,12 @@ use eunoe_cluster::failpoint::{self, Failpoint};
 use eunoe_cluster::groups::{Groups, SubmitError};
 use eunoe_core::data::{self, DeskAction, Operation, Reply};
 use eunoe_core::record::RecordWrite;
-use eunoe_types::{ConversationId, Kid};
+use eunoe_types::ConversationId;
 use tokio::time::Instant;
 
-use super::held::{is_held, legal_hold};
 use super::journal::{Entry, Journal};
 use super::version::Version;
+use crate::keeping::{ConversationOwners, Keeping, Unkept};
 
 /// How long a change waits for space in its queue.
 const CAPACITY_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
@@ -39,27 +39,18 @@ pub struct Loss<'a> {
 }
 
 impl<'a> Loss<'a> {
-    /// Fails with `refusal` if a hold covers the conversation. A hold is placed in the control group and then raises
-    /// the version, so either this check or the data group sees it.
-    pub async fn unless_held(self, tenant: Kid, refusal: &'static str) -> ApiResult<Self> {
-        let groups = self.groups;
-        let id = &self.id;
+    /// Reads the conversation's holds and owners. A hold is placed in the control group and then raises the version, so
+    /// either this or the data group sees it.
+    pub async fn owners<'k>(&self, keeping: Keeping<'k>) -> ApiResult<ConversationOwners<'k>> {
         if self.version.0 > Some(0) {
-            Box::pin(groups.control().read_barrier(BARRIER_TIMEOUT)).await?;
+            Box::pin(self.groups.control().read_barrier(BARRIER_TIMEOUT)).await?;
         }
-        let is_held = Box::pin(is_held(groups, tenant, id)).await?;
+        let owners = Box::pin(keeping.conversation(self.id)).await?;
         failpoint::reached(Failpoint::HoldsChecked);
-        (!is_held).then_some(self).ok_or_else(|| legal_hold(refusal))
+        Ok(owners)
     }
 
-    /// Like [`unless_held`](Self::unless_held), for a message.
-    pub(crate) async fn of_message(groups: &'a Groups, tenant: Kid, id: &ConversationId) -> ApiResult<Self> {
-        let refusal = "a legal hold keeps the conversation's messages from being changed";
-        Box::pin(Self::start(groups, id).await?.unless_held(tenant, refusal)).await
-    }
-
-    /// Reads the version, which must precede the read of the values. Check the holds next, unless the value is empty
-    /// or was gone before any hold was placed.
+    /// Reads the version, which must precede the read of the values and of their [owners](Self::owners).
     pub async fn start(groups: &'a Groups, id: &ConversationId) -> ApiResult<Self> {
         let version = Version::read(groups, id).await?;
         Ok(Self {
@@ -70,7 +61,7 @@ impl<'a> Loss<'a> {
     }
 
     /// Proposes the change and journals it. The reply is a conflict if the conversation has another version by then.
-    pub async fn commit(&self, change: Operation<'_>, trace: Trace<'_>) -> ApiResult<Reply> {
+    pub async fn commit(&self, change: Operation<'_>, trace: Trace<'_>, _: Unkept) -> ApiResult<Reply> {
         let operation = match (change, trace, self.version.0) {
             (Operation::Desk(id, action), Trace::Details(journal, names), Some(version)) => {
                 let lost = Vec::from_iter(names.iter().map(|name| (*name, version)));
@@ -95,12 +86,13 @@ impl<'a> Loss<'a> {
         Ok(reply)
     }
 
-    /// Writes a person's records, which lose the attributes with these hashes and times. No hold keeps attributes.
+    /// Writes a person's records, which lose the attributes with these hashes and times.
     pub async fn commit_attributes(
         journal: Journal<'_>,
         lost: &[(u64, u64)],
         is_binding: bool,
         writes: Vec<RecordWrite>,
+        _: Unkept,
     ) -> ApiResult<()> {
         journal.add(Entry::Attributes, lost, is_binding).await?;
         journal.records.write_data(writes).await

@@ -12,6 +12,7 @@ pub mod naming;
 pub mod pins;
 pub mod reach;
 mod recent_rows;
+pub mod redaction;
 pub(crate) mod rejection;
 pub mod scan;
 pub mod value_names;

@@ -2,18 +2,13 @@
 //! barrier.
 
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
 use eunoe_cluster::groups::Groups;
 use eunoe_core::ShardRange;
 use eunoe_core::data::{
-    AttachmentOf, ConversationRow, ConversationsOf, FirstVisitor, MessageRow, MessagesFrom, Operation, Page,
-    ParticipantByKey, ParticipantKind, ParticipantRow, Profile, ReadLimit, Redact, RedactionReason,
-    Rejection, Reply, Start, Viewer,
+    AttachmentOf, ConversationRow, ConversationsOf, FirstVisitor, MessageRow, MessagesFrom, Page,
+    ParticipantByKey, ParticipantKind, ParticipantRow, Profile, ReadLimit, Start, Viewer,
 };
 use eunoe_types::{ConversationId, Fault, KeyRefs, Kid, Seq};
-
-use super::loss::{Loss, Trace};
-use crate::records::{conflict, retry_conflicts};
 
 /// Number of conversations read per batch.
 const CONVERSATIONS: usize = 64;
@@ -160,94 +155,82 @@ pub async fn messages_after(
 }
 
 /// A message that still has content.
-pub struct SealedMessage<'a> {
+pub struct SealedMessage {
+    /// Its stored number.
+    pub seq: Seq,
     /// Its encrypted row.
-    pub row: &'a MessageRow,
+    pub row: MessageRow,
     /// The row of the participant who wrote it.
-    pub author: &'a ParticipantRow,
+    pub author: ParticipantRow,
     /// The keys of each of its sections and attachments.
     pub keys: Vec<KeyRefs>,
 }
 
-/// Selects messages.
-pub(crate) type Filter<'a> = &'a (dyn Fn(&SealedMessage<'_>) -> Result<bool, Fault> + Sync);
-
-/// Returns the selected messages of the batch after `after`, and the batch's last message.
-async fn select(
-    groups: &Groups,
-    id: &ConversationId,
+/// The messages of a conversation that still have content.
+pub struct SealedMessages<'a> {
+    groups: &'a Groups,
+    id: ConversationId,
     after: Seq,
-    filter: Filter<'_>,
-) -> ApiResult<Option<(Vec<Seq>, Seq)>> {
-    let page = messages_after(groups, id, Viewer::TENANT, after).await?;
-    let missing = || {
-        groups
-            .of(id)
-            .damaged(Fault::broken("a message's author or key set is missing"))
-    };
-    let mut selected = Vec::new();
-    for (seq, row) in &page.messages {
-        let sections = row.sections.iter().filter(|section| !section.envelope.is_empty());
-        let sets = sections.map(|section| page.key_sets.get(&section.key_set).map(|set| set.refs.clone()));
-        let mut keys = sets.collect::<Option<Vec<_>>>().ok_or_else(missing)?;
-        for attachment in &row.attachments {
-            let set = groups
-                .of(id)
-                .ask(AttachmentOf(*id, *attachment))
-                .await?
-                .map(|(_, set)| set);
-            keys.extend(set.filter(|set| !set.erased).map(|set| set.refs));
-        }
-        let author = page.participants.get(&row.participant).ok_or_else(missing)?;
-        if !keys.is_empty() && filter(&SealedMessage { row, author, keys })? {
-            selected.push(*seq);
-        }
-    }
-    Ok(page.messages.last().map(|(last, _)| (selected, *last)))
 }
 
-/// Counts the selected messages of a conversation.
-pub async fn count(groups: &Groups, id: &ConversationId, filter: Filter<'_>) -> ApiResult<u64> {
-    let mut after = Seq(0);
-    let mut count = 0;
-    while let Some((selected, last)) = select(groups, id, after, filter).await? {
-        after = last;
-        count += selected.len() as u64;
-        tokio::task::yield_now().await;
-    }
-    Ok(count)
-}
-
-/// Redacts the selected messages of a conversation, and returns their number. Fails once a legal hold covers it.
-pub async fn redact(groups: &Groups, tenant: Kid, id: &ConversationId, filter: Filter<'_>) -> ApiResult<u64> {
-    let mut after = Seq(0);
-    let mut count = 0;
-    while let Some((selected, last)) = select(groups, id, after, filter).await? {
-        after = last;
-        count += selected.len() as u64;
-        match selected.is_empty() {
-            true => tokio::task::yield_now().await,
-            false => retry_conflicts(|| redact_batch(groups, tenant, id, &selected)).await?,
+impl<'a> SealedMessages<'a> {
+    /// Starts before the first message.
+    pub fn of(groups: &'a Groups, id: ConversationId) -> Self {
+        Self {
+            groups,
+            id,
+            after: Seq(0),
         }
     }
-    Ok(count)
-}
 
-async fn redact_batch(groups: &Groups, tenant: Kid, id: &ConversationId, selected: &[Seq]) -> ApiResult<()> {
-    groups.of(id).barrier(BARRIER_TIMEOUT).await?;
-    let loss = Loss::of_message(groups, tenant, id).await?;
-    let redact = |seq: &Seq| {
-        let redaction = Redact {
-            conversation: *id,
-            seq: *seq,
-            time: groups.clock().date_or_own(),
-            reason: RedactionReason::Other,
+    /// Returns the next batch, which may be empty, or `None` after the last.
+    pub async fn next_batch(&mut self) -> ApiResult<Option<Vec<SealedMessage>>> {
+        if self.after > Seq(0) {
+            tokio::task::yield_now().await;
+        }
+        let page = messages_after(self.groups, &self.id, Viewer::TENANT, self.after).await?;
+        let Some((last, _)) = page.messages.last() else {
+            return Ok(None);
         };
-        loss.commit(Operation::Redact(redaction), Trace::Derived)
-    };
-    let replies = futures::future::try_join_all(selected.iter().map(redact)).await?;
-    match replies.contains(&Reply::Rejected(Rejection::RecordConflict)) {
-        true => Err(conflict()),
-        false => Ok(()),
+        self.after = *last;
+        let group = self.groups.of(&self.id);
+        let missing = || group.damaged(Fault::broken("a message's author or key set is missing"));
+        let mut batch = Vec::new();
+        for (seq, row) in page.messages {
+            let sections = row.sections.iter().filter(|section| !section.envelope.is_empty());
+            let sets =
+                sections.map(|section| page.key_sets.get(&section.key_set).map(|set| set.refs.clone()));
+            let mut keys = sets.collect::<Option<Vec<_>>>().ok_or_else(missing)?;
+            for attachment in &row.attachments {
+                let set = group
+                    .ask(AttachmentOf(self.id, *attachment))
+                    .await?
+                    .map(|(_, set)| set);
+                keys.extend(set.filter(|set| !set.erased).map(|set| set.refs));
+            }
+            let author = page
+                .participants
+                .get(&row.participant)
+                .ok_or_else(missing)?
+                .clone();
+            if !keys.is_empty() {
+                batch.push(SealedMessage {
+                    seq,
+                    row,
+                    author,
+                    keys,
+                });
+            }
+        }
+        Ok(Some(batch))
+    }
+
+    /// Counts the messages that are left and for which `is_counted` holds.
+    pub async fn count(mut self, is_counted: impl Fn(&SealedMessage) -> bool) -> ApiResult<u64> {
+        let mut count = 0;
+        while let Some(batch) = self.next_batch().await? {
+            count += batch.iter().filter(|message| is_counted(message)).count() as u64;
+        }
+        Ok(count)
     }
 }

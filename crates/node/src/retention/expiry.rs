@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use eunoe_chat::call::CallContext;
+use eunoe_chat::keeping::{Keeping, Kept};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
@@ -21,6 +21,7 @@ use eunoe_core::control::{self, BucketKey, Command, Expire, KeyState, KeyToExpir
 use eunoe_core::data::{self, ClosedConversation};
 use eunoe_raft::GroupHandle;
 use eunoe_rights::clearance::{Cause, Clearance, Obstacle};
+use eunoe_rights::subjects::RightsService;
 use eunoe_types::{ConversationId, Fault, Kid, NodeId, RetentionClass, TimeMs, limits};
 use futures::future::try_join_all;
 use tokio::time::sleep;
@@ -63,21 +64,28 @@ struct Round {
     /// How long the most overdue key has been waiting for its fence.
     overdue_ms: u64,
     /// Reads statuses, once the node serves calls.
-    context: Option<Arc<CallContext>>,
-    /// The expired keys that a restriction keeps, each with its tenant and one such person.
-    kept: BTreeMap<Kid, (Kid, Kid)>,
+    rights: Option<Arc<RightsService>>,
+    /// The expired keys that a restriction keeps, or a hold that has not pinned them.
+    kept: BTreeMap<Kid, KeptKey>,
+}
+
+/// Why an expired key stays.
+struct KeptKey {
+    by: Kept,
+    /// Whether this node found that as the leader, and so has removed what nothing keeps.
+    is_tended: bool,
 }
 
 /// Scans for as long as the node runs.
 pub(crate) async fn expire_periodically(
     shared: Arc<NodeContext>,
-    context: Arc<OnceLock<Weak<CallContext>>>,
+    rights: Arc<OnceLock<Weak<RightsService>>>,
 ) -> Result<(), NodeError> {
     let mut kept = BTreeMap::new();
     loop {
         if shared.has_genesis() {
             let mut round = Round::start(&shared).await?;
-            round.context = context.get().and_then(Weak::upgrade);
+            round.rights = rights.get().and_then(Weak::upgrade);
             round.kept = kept;
             round.run(&shared).await?;
             kept = round.kept;
@@ -94,7 +102,7 @@ impl Round {
             clocks: Vec::new(),
             now: groups.clock().expiry_time(),
             overdue_ms: 0,
-            context: None,
+            rights: None,
             kept: BTreeMap::new(),
         };
         if groups.control().leadership().is_leader {
@@ -111,12 +119,7 @@ impl Round {
 
     async fn run(&mut self, shared: &Arc<NodeContext>) -> Result<(), NodeError> {
         let groups = shared.groups()?;
-        let records = self.context.as_ref().map(|it| it.records());
-        self.kept.retain(|_, (tenant, person)| {
-            Clearance::new(&groups, records, *tenant)
-                .is_restricted(*person)
-                .unwrap_or(true)
-        });
+        self.kept.retain(|kid, _| groups.is_in_use(*kid).unwrap_or(true));
         let newest_time = groups.control().with_view(control::newest_time)??;
         let is_old = self.now.0.saturating_sub(newest_time.0) >= STORE_INTERVAL_MS;
         if is_old || newest_time.day() < self.now.day() {
@@ -174,8 +177,22 @@ impl Round {
         expired: &[Option<ExpiredKey>],
     ) -> ApiResult<Vec<KeyToExpire>> {
         let mut keys = Vec::new();
-        let records = self.context.as_ref().map(|it| it.records());
-        let has_day = expired.iter().flatten().any(|(_, closed)| closed.is_none());
+        let rights = self.rights.clone();
+        let keeping = Keeping {
+            groups,
+            records: rights.as_ref().map(|it| it.records()),
+            tenant,
+        };
+        let is_leader = !self.clocks.is_empty();
+        let mut due = Vec::new();
+        for (target, closed) in expired.iter().flatten().copied() {
+            let is_settled = match self.kept.get(&target) {
+                Some(known) => (known.is_tended || !is_leader) && !keeping.may_be_freed(&known.by)?,
+                None => false,
+            };
+            due.extend((!is_settled).then_some((target, closed)));
+        }
+        let has_day = due.iter().any(|(_, closed)| closed.is_none());
         if has_day
             && groups
                 .control()
@@ -191,17 +208,36 @@ impl Round {
             )
             .await?;
         }
-        let mut clearance = Clearance::new(groups, records, tenant).for_batch();
-        for (target, closed) in expired.iter().flatten().copied() {
-            let verdict = match self.clocks.is_empty() {
-                true => Err(clearance.obstacle(Cause::Retention, target).await?),
-                false => clearance.clear(Cause::Retention, target).await?.map_err(Some),
+        let mut clearance = Clearance::new(keeping).for_batch();
+        for (target, closed) in due {
+            let mut kept = keeping.start()?;
+            let verdict = match is_leader {
+                true => clearance.clear(Cause::Retention, target).await?.map_err(Some),
+                false => Err(clearance.obstacle(Cause::Retention, target).await?),
             };
-            match verdict {
-                Ok(cleared) => keys.push(cleared.expire(closed)?),
-                Err(Some(Obstacle::Restriction(person))) => drop(self.kept.insert(target, (tenant, person))),
-                Err(_) => {}
+            self.kept.remove(&target);
+            let keeper = match verdict {
+                Ok(cleared) => {
+                    // A node without the root key clears no day of a tenant that has a policy.
+                    if let (Some(rights), None) = (&rights, closed) {
+                        Box::pin(rights.announce_expiry(tenant, target)).await?;
+                    }
+                    keys.push(cleared.expire(closed)?);
+                    continue;
+                }
+                Err(obstacle) => obstacle.and_then(Obstacle::keeper),
+            };
+            let Some(keeper) = keeper else { continue };
+            kept.note(keeper);
+            let tending = rights.as_ref().filter(|_| is_leader);
+            if let (Some(rights), Some(_)) = (tending, closed) {
+                Box::pin(rights.strip_expired(tenant, ConversationId(target.0), &mut kept)).await?;
             }
+            let known = KeptKey {
+                by: kept,
+                is_tended: tending.is_some(),
+            };
+            self.kept.insert(target, known);
         }
         Ok(keys)
     }
@@ -260,10 +296,9 @@ impl Round {
             let key = control::key_state(view, &target)?;
             // What a hold or a restriction keeps, or may have kept before a restore, is not overdue.
             let is_in_use = key.is_some_and(|key| key.state == KeyState::Active)
-                && !self.kept.contains_key(&target)
                 && !control::is_pinned(view, &target)?
                 && control::unconfirmed_since(view, &tenant)?.is_none();
-            if is_in_use {
+            if is_in_use && !self.kept.contains_key(&target) {
                 self.overdue_ms = self.overdue_ms.max(self.now.0 - end.0);
             }
             expired_keys.push(is_in_use.then_some((target, closed)));

@@ -10,10 +10,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_chat::call::CallContext;
+use eunoe_chat::keeping::{Keeping, Removal};
 use eunoe_chat::records::{self};
-use eunoe_chat::storage::held;
 use eunoe_chat::storage::reach::{PersonKeys, Reach};
-use eunoe_chat::storage::scan::{self, Conversations, SealedMessage};
+use eunoe_chat::storage::redaction::redact_due;
+use eunoe_chat::storage::scan::{self, Conversations, SealedMessage, SealedMessages};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::{DataGroup, Groups};
 use eunoe_core::control::{self, Command, RequestErasure, RightsAction, WriteRecords};
@@ -65,25 +66,31 @@ async fn place(
 }
 
 /// Whether a person wrote a message and their key does not encrypt all of it.
-fn lacks_key(person: Kid, message: &SealedMessage<'_>) -> Result<bool, Fault> {
-    Ok(message.author.kid == person && message.keys.iter().any(|refs| !refs.contains(person)))
+fn lacks_key(person: Kid, message: &SealedMessage) -> bool {
+    message.author.kid == person && message.keys.iter().any(|refs| !refs.contains(person))
 }
 
 /// Removes what an erased visitor's key did not encrypt in one group, unless a legal hold keeps it.
 pub async fn remove_unkeyed(groups: &Groups, group: DataGroup<'_>, person: Kid) -> ApiResult<()> {
     let mut conversations = Conversations::within(groups, group.shards(), person);
     while let Some((id, row)) = conversations.next().await? {
+        let keeping = Keeping {
+            groups,
+            records: None,
+            tenant: row.tenant,
+        };
         match place(groups, person, &id, &row).await? {
             None => {}
-            Some(_) if held::is_held(groups, row.tenant, &id).await? => {}
             // The erasure missed it, during an upgrade or without a majority of this group.
             Some(Place::First) => {
-                Clearance::new(groups, None, row.tenant)
+                let _unless_held = Clearance::new(keeping)
                     .erase(Cause::Remainder, id.kid(), false)
                     .await?;
             }
             Some(Place::Second) => {
-                scan::redact(groups, row.tenant, &id, &|message| lacks_key(person, message)).await?;
+                let due =
+                    |message: &SealedMessage| Ok(lacks_key(person, message).then_some(Removal::Erasure));
+                redact_due(keeping, id, &due, &mut keeping.start()?).await?;
             }
         }
     }
@@ -170,8 +177,9 @@ async fn survey_group(
             match place {
                 Some(Place::First) => survey.adoptions.push((person, id.kid())),
                 Some(Place::Second) => {
-                    survey.unkeyed_messages +=
-                        scan::count(groups, &id, &|message| lacks_key(person, message)).await?;
+                    survey.unkeyed_messages += SealedMessages::of(groups, id)
+                        .count(|message| lacks_key(person, message))
+                        .await?;
                 }
                 None => {}
             }

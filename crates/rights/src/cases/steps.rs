@@ -19,7 +19,7 @@ use prost::Message as _;
 
 use super::CaseService;
 use super::store::{StoredCase, case_closed};
-use crate::clearance::obstacles::{all_cases, open_cases};
+use crate::clearance::open_rights::{all_cases, open_cases};
 
 /// The number of steps after which a new one replaces the last of its kind.
 const STEPS_MAX: usize = 64;

@@ -1,9 +1,10 @@
 //! Decides whether data may be erased, expired or closed now (docs/design/rights.md#clearance). Only a [`Cleared`]
 //! builds those commands.
 
-pub(crate) mod obstacles;
+pub(crate) mod open_rights;
 
 use eunoe_chat::call::random_id;
+use eunoe_chat::keeping::{Keeper, Keeping, Removal, Unkept};
 use eunoe_chat::records::Records;
 use eunoe_chat::storage::pins::{self, Scope};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
@@ -22,8 +23,12 @@ pub enum Cause {
     Tenant,
     /// An erasure missed a conversation of its person.
     Remainder,
-    /// Its purposes have ended. The recipients know that already.
-    PurposeEnded,
+    /// A hold defers the erasure of its person, and does not cover this.
+    AheadOfErasure,
+    /// The controller has completed a purpose. The recipients know that already.
+    Completion,
+    /// This person has withdrawn a consent, or their objection was upheld. The recipients know that already.
+    Withdrawal(Kid),
     /// A person has had no activity for the policy's period.
     UnusedVisitor,
     /// A conversation has had no message for the policy's period.
@@ -32,15 +37,13 @@ pub enum Cause {
     Retention,
 }
 
-/// What a cause must wait for or do. Every cause waits for legal holds.
+/// What a cause must wait for or do, apart from the holds and restrictions that keep the data.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Duty {
     /// Wait until a restore is confirmed, because it may have lost a hold.
     AwaitRestore,
     /// Pin what holds have come to cover, which needs all data groups.
     ExtendPins,
-    /// Wait while one of the data's owners is restricted (GDPR Art. 18).
-    AwaitRestriction,
     /// Wait while a person has an objection, a case or a visitor, or the access ledger names them.
     AwaitOpenRights,
     /// Send `ERASURE` to the recipients.
@@ -51,24 +54,28 @@ pub(crate) enum Duty {
 
 impl Cause {
     pub(crate) fn has(self, duty: Duty) -> bool {
-        use Duty::{
-            AwaitOpenRights, AwaitRestore, AwaitRestriction, ExtendPins, NoteInCases, NotifyRecipients,
-        };
+        use Duty::{AwaitOpenRights, AwaitRestore, ExtendPins, NoteInCases, NotifyRecipients};
         let duties: &[Duty] = match self {
             Self::Request => &[AwaitRestore, ExtendPins, NotifyRecipients, NoteInCases],
-            Self::Tenant | Self::PurposeEnded => &[AwaitRestore, ExtendPins],
+            Self::Tenant
+            | Self::AheadOfErasure
+            | Self::Completion
+            | Self::Withdrawal(_)
+            | Self::Retention => &[AwaitRestore, ExtendPins],
             Self::Remainder => &[],
-            Self::UnusedVisitor => &[
-                AwaitRestore,
-                ExtendPins,
-                AwaitRestriction,
-                AwaitOpenRights,
-                NotifyRecipients,
-            ],
-            Self::Idle => &[AwaitRestore, AwaitRestriction],
-            Self::Retention => &[AwaitRestore, ExtendPins, AwaitRestriction],
+            Self::UnusedVisitor => &[AwaitRestore, ExtendPins, AwaitOpenRights, NotifyRecipients],
+            Self::Idle => &[AwaitRestore],
         };
         duties.contains(&duty)
+    }
+
+    /// Whose decision it is.
+    pub(crate) fn removal(self) -> Removal {
+        match self {
+            Self::Request | Self::Tenant | Self::Remainder | Self::AheadOfErasure => Removal::Erasure,
+            Self::Withdrawal(person) => Removal::ByPerson(person),
+            Self::Completion | Self::UnusedVisitor | Self::Idle | Self::Retention => Removal::ByController,
+        }
     }
 }
 
@@ -87,18 +94,36 @@ pub enum Obstacle {
     OpenRight,
 }
 
+impl Obstacle {
+    /// Returns what keeps the data, unless the obstacle is of another kind.
+    pub fn keeper(self) -> Option<Keeper> {
+        match self {
+            Self::Hold => Some(Keeper::Hold),
+            Self::Restriction(person) => Some(Keeper::Restriction(person)),
+            Self::Restore | Self::Outage | Self::OpenRight => None,
+        }
+    }
+}
+
+impl From<Keeper> for Obstacle {
+    fn from(keeper: Keeper) -> Self {
+        match keeper {
+            Keeper::Hold => Self::Hold,
+            Keeper::Restriction(person) => Self::Restriction(person),
+        }
+    }
+}
+
 /// A key whose data may end now.
 pub struct Cleared {
     tenant: Kid,
     target: Kid,
+    _proof: Unkept,
 }
 
 /// Clears keys of one tenant. It extends all pins at most once, so use it for one batch.
 pub struct Clearance<'a> {
-    groups: &'a Groups,
-    /// `None` on a node that serves no calls yet.
-    records: Option<Records<'a>>,
-    tenant: Kid,
+    keeping: Keeping<'a>,
     /// Whether all pins could be extended, once that was tried or an extension has failed.
     has_pins: Option<bool>,
     /// Further keys that end with each key that it clears.
@@ -106,19 +131,17 @@ pub struct Clearance<'a> {
 }
 
 impl<'a> Clearance<'a> {
-    /// Without `records`, it fails where it would have to read a status.
-    pub fn new(groups: &'a Groups, records: Option<Records<'a>>, tenant: Kid) -> Self {
+    /// Starts a batch.
+    pub fn new(keeping: Keeping<'a>) -> Self {
         Self {
-            groups,
-            records,
-            tenant,
+            keeping,
             has_pins: None,
             companions: Vec::new(),
         }
     }
 
     pub(crate) fn of(records: Records<'a>, tenant: Kid) -> Self {
-        Self::new(records.groups, Some(records), tenant)
+        Self::new(Keeping::of(records, tenant))
     }
 
     /// Names further keys that the erasure will fence, whose pins `apply` checks too.
@@ -128,45 +151,60 @@ impl<'a> Clearance<'a> {
 
     /// Clears a key, unless something keeps its data.
     pub async fn clear(&mut self, cause: Cause, target: Kid) -> ApiResult<Result<Cleared, Obstacle>> {
-        let cleared = Cleared {
-            tenant: self.tenant,
+        let keeping = self.keeping;
+        let cleared = |proof| Cleared {
+            tenant: keeping.tenant,
             target,
+            _proof: proof,
         };
-        if !self.groups.is_in_use(target)? {
-            return Ok(Ok(cleared));
+        if !keeping.groups.is_in_use(target)? {
+            return Ok(Ok(cleared(Unkept::NOTHING_LEFT)));
         }
-        if cause.has(Duty::ExtendPins) && !self.extend_pins(target).await? && !self.is_pinned(target)? {
+        if cause.has(Duty::ExtendPins) && !self.extend_pins(target).await? && !keeping.is_pinned(target)? {
             return Ok(Err(Obstacle::Outage));
         }
-        Ok(self.obstacle(cause, target).await?.map_or(Ok(cleared), Err))
+        Ok(self.check(cause, target).await?.map(cleared))
     }
 
     /// Returns what keeps a key's data according to this node's state, and changes nothing.
     pub async fn obstacle(&self, cause: Cause, target: Kid) -> ApiResult<Option<Obstacle>> {
-        let unconfirmed = self
-            .groups
-            .control()
-            .with_view(|view| control::unconfirmed_since(view, &self.tenant))??;
+        Ok(self.check(cause, target).await?.err())
+    }
+
+    async fn check(&self, cause: Cause, target: Kid) -> ApiResult<Result<Unkept, Obstacle>> {
+        let keeping = self.keeping;
+        let control = keeping.groups.control();
+        let unconfirmed = control.with_view(|view| control::unconfirmed_since(view, &keeping.tenant))??;
         if cause.has(Duty::AwaitRestore) && unconfirmed.is_some() {
-            return Ok(Some(Obstacle::Restore));
+            return Ok(Err(Obstacle::Restore));
         }
-        if self.is_held(target).await? {
-            return Ok(Some(Obstacle::Hold));
-        }
-        if cause.has(Duty::AwaitRestriction)
-            && let Some(person) = Box::pin(self.restricted_owner(target)).await?
+        let verdict = match cause == Cause::Idle {
+            // Closing removes no message, so the owners of those have no say.
+            true => {
+                let owners = Box::pin(keeping.conversation(ConversationId(target.0))).await?;
+                owners.details(cause.removal())?
+            }
+            false => Box::pin(keeping.key(target, cause.removal())).await?,
+        };
+        if verdict.is_ok()
+            && cause.has(Duty::AwaitOpenRights)
+            && Box::pin(open_rights::has_any(keeping.records()?, keeping.tenant, target)).await?
         {
-            return Ok(Some(Obstacle::Restriction(person)));
+            return Ok(Err(Obstacle::OpenRight));
         }
-        let has_open_right =
-            cause.has(Duty::AwaitOpenRights) && Box::pin(self.has_open_right(target)).await?;
-        Ok(has_open_right.then_some(Obstacle::OpenRight))
+        Ok(verdict.map_err(Obstacle::from))
     }
 
     async fn extend_pins(&mut self, target: Kid) -> ApiResult<bool> {
         if self.has_pins.is_none() {
             let kids = [&[target][..], &self.companions].concat();
-            self.has_pins = match Box::pin(pins::extend(self.groups, self.tenant, Scope::Keys(&kids))).await {
+            self.has_pins = match Box::pin(pins::extend(
+                self.keeping.groups,
+                self.keeping.tenant,
+                Scope::Keys(&kids),
+            ))
+            .await
+            {
                 Err(error) if error.fault.is_some() => return Err(error),
                 Err(_) => Some(false),
                 Ok(is_all) => is_all.then_some(true),
@@ -177,29 +215,29 @@ impl<'a> Clearance<'a> {
 
     /// Extends all pins, which for a large batch costs less than doing so for each key.
     pub fn for_batch(self) -> Self {
-        let companions = vec![self.tenant];
+        let companions = vec![self.keeping.tenant];
         self.including(companions)
     }
 
-    /// Fences a key on the cluster's own initiative, for a cause that notifies no recipient. `None` if something keeps it.
+    /// Fences a key on the cluster's own initiative, for a cause that notifies no recipient.
     pub(crate) async fn erase(
         &mut self,
         cause: Cause,
         target: Kid,
         urgent: bool,
-    ) -> ApiResult<Option<ErasureId>> {
+    ) -> ApiResult<Result<ErasureId, Obstacle>> {
         let request = RequestErasure {
             urgent,
             ..self.own_request(cause, target)?
         };
         let reply = match self.clear(cause, target).await? {
-            Ok(cleared) => cleared.erase(self.groups, &request).await?,
+            Ok(cleared) => cleared.erase(self.keeping.groups, &request).await?,
             Err(Obstacle::Outage) => return Err(outage()),
-            Err(_) => return Ok(None),
+            Err(obstacle) => return Ok(Err(obstacle)),
         };
         match reply {
-            Reply::Erasure { id, .. } => Ok(Some(id)),
-            Reply::Rejected(Rejection::Held) => Ok(None),
+            Reply::Erasure { id, .. } => Ok(Ok(id)),
+            Reply::Rejected(Rejection::Held) => Ok(Err(Obstacle::Hold)),
             // The key was erased meanwhile, which the caller's next attempt sees.
             Reply::Rejected(_) | Reply::Done | Reply::Keys(_) => Err(ApiError::erased()),
         }
@@ -215,7 +253,7 @@ impl<'a> Clearance<'a> {
         Ok(RequestErasure {
             id: ErasureId(random_id()?),
             target,
-            tenant: self.tenant,
+            tenant: self.keeping.tenant,
             requester: RequesterMac::default(),
             two_people: false,
             reason: reason as u8,
@@ -223,7 +261,7 @@ impl<'a> Clearance<'a> {
             hold_s: 0,
             same_name_keys: Vec::new(),
             nonce: None,
-            time: self.groups.clock().start_of_wait(),
+            time: self.keeping.groups.clock().start_of_wait(),
         })
     }
 }
@@ -239,7 +277,7 @@ pub(crate) fn outage() -> ApiError {
 impl Cleared {
     /// Proposes its erasure. `apply` checks the pins again.
     pub(crate) async fn erase(self, groups: &Groups, request: &RequestErasure) -> ApiResult<Reply> {
-        let Self { tenant, target } = self;
+        let Self { tenant, target, .. } = self;
         let command = Command::RequestErasure(RequestErasure {
             tenant,
             target,

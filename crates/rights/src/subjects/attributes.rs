@@ -10,6 +10,7 @@ use eunoe_chat::gate::permit::{self, Involvement};
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::gate::subject::{Subject, TEXT_BYTES_MAX};
 use eunoe_chat::inventory::Value;
+use eunoe_chat::keeping::{Keeping, Removal, Verdict};
 use eunoe_chat::ledger::buffer::Object;
 use eunoe_chat::records::{Opened, retry_conflicts};
 use eunoe_chat::storage::journal::{Entry, Journal};
@@ -93,20 +94,32 @@ pub(super) fn loss_of(stored: &Opened<Attribute>) -> (u64, u64) {
     )
 }
 
-/// Deletes the attributes with these names from the key that owns the journal.
+/// Asks whether the attributes of the key that owns the journal may be replaced.
+async fn verdict(journal: Journal<'_>, removal: Removal) -> ApiResult<Verdict> {
+    let any = RecordName::new(Collection::Attribute, journal.owner, []);
+    Keeping::of(journal.records, journal.tenant)
+        .record(&any, removal)
+        .await
+}
+
+/// Deletes the attributes with these names from the key that owns the journal, unless its restriction keeps them.
 async fn delete_attributes(
     journal: Journal<'_>,
     purpose: &str,
     attributes: &[Attribute],
     is_binding: bool,
+    removal: Removal,
 ) -> ApiResult<()> {
+    let Ok(unkept) = verdict(journal, removal).await? else {
+        return Ok(());
+    };
     let (lost, _) = replaced(journal, purpose, attributes).await?;
     let ids = attributes.iter().map(|it| attribute_id(purpose, &it.name));
     let names = ids.map(|id| RecordName::new(Collection::Attribute, journal.owner, id));
     let writes = names
         .map(|name| RecordWrite::delete(name, Expected::Any))
         .collect();
-    Loss::commit_attributes(journal, &lost, is_binding, writes).await
+    Loss::commit_attributes(journal, &lost, is_binding, writes, unkept).await
 }
 
 /// Returns the stored attributes that new ones delete or change, and the latest time of any that is stored or lost.
@@ -186,7 +199,10 @@ impl RightsService {
             tenant: subject.tenant,
             owner,
         };
+        let removal = Removal::by_change(&rules, &purpose.name);
         let attempt = || async {
+            let unkept = verdict(journal(kid), removal).await?;
+            let unkept = unkept.map_err(|_| permit::Refusal::Restricted)?;
             let (lost, latest) = replaced(journal(kid), &purpose.name, &attributes).await?;
             // A restore recognises by its time that a value is older than a loss.
             let time = Some(timestamp(stored_time(self.context.now()).max(TimeMs(latest + 1))));
@@ -212,7 +228,7 @@ impl RightsService {
                     .update_notifications(&subject, purpose, &keys, source)
                     .await?,
             );
-            Loss::commit_attributes(journal(kid), &lost, is_binding, writes).await?;
+            Loss::commit_attributes(journal(kid), &lost, is_binding, writes, unkept).await?;
             Ok(time)
         };
         let time = retry_conflicts(attempt).await?;
@@ -224,9 +240,11 @@ impl RightsService {
             .into_iter()
             .skip(1)
         {
-            retry_conflicts(|| delete_attributes(journal(other), &purpose.name, &attributes, is_binding))
-                .await
-                .map_err(ApiError::after_the_effect)?;
+            retry_conflicts(|| {
+                delete_attributes(journal(other), &purpose.name, &attributes, is_binding, removal)
+            })
+            .await
+            .map_err(ApiError::after_the_effect)?;
         }
         attributes.iter_mut().for_each(|attribute| attribute.time = time);
         attributes.retain(|attribute| !attribute.value.is_empty());

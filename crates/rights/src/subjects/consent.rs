@@ -30,7 +30,7 @@ use super::waiting::Queued;
 
 /// Maximum bytes of a front end's own evidence.
 const EVIDENCE_BYTES_MAX: usize = 1_024;
-/// Maximum purpose keys of one purpose that a legal hold keeps from being erased.
+/// Maximum purpose keys of one purpose that holds and restrictions keep from being erased.
 const RETIRED_KEYS_MAX: usize = 32;
 
 pub(super) fn not_based_on_consent() -> ApiError {
@@ -74,7 +74,7 @@ pub(super) fn check_retired_keys(family: &Family, purpose: &str) -> ApiResult<()
     if entries.all(|entry| entry.retired_keys.len() < RETIRED_KEYS_MAX) {
         return Ok(());
     }
-    let message = "the purpose was ended too often while a legal hold keeps its keys";
+    let message = "the purpose was ended too often while a legal hold or a restriction keeps its keys";
     Err(ApiError::new(
         ErrorCode::ResourceExhausted,
         "TOO_MANY_PURPOSE_KEYS",

@@ -89,6 +89,7 @@ impl Member {
                 entry.ended_ms = now;
             }
             entry.has_ended = true;
+            entry.is_ended_by_person = decision.state() != PurposeState::Completed;
             let key = std::mem::take(&mut entry.key);
             entry.retired_keys.extend((!key.is_empty()).then_some(key));
         }
@@ -121,7 +122,11 @@ impl Member {
 
     /// Whether a purpose has ended since the status was read.
     fn needs_cleanup(&self) -> bool {
-        let last_end = |entry: &PurposeStatus| (permit::ends(permit::state(entry)), entry.ended_log_size);
+        // The person's own end also removes what their restriction has kept from a completion.
+        let last_end = |entry: &PurposeStatus| {
+            let end = (entry.ended_log_size, permit::is_ended_by_person(entry));
+            (permit::ends(permit::state(entry)), end)
+        };
         self.status.purposes.iter().any(|entry| {
             let (was_ended, before) = permit::entry(Some(&self.stored), purpose_of(entry))
                 .map(last_end)

@@ -57,6 +57,10 @@ pub(crate) enum End {
 pub(crate) struct Lifecycle {
     pub(crate) owner: Owner,
     pub(crate) purpose: Purpose,
+    #[expect(
+        dead_code,
+        reason = "a day key or a task enforces it, and a new collection must name which"
+    )]
     pub(crate) end: End,
 }
 

@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use eunoe_chat::keeping::{Keeping, Kept};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::node_error::NodeError;
 use eunoe_core::control;
 use eunoe_core::record::{self, Collection, RecordName};
 use eunoe_proto::rights::Cleanup;
-use eunoe_types::{Incarnation, TimeMs};
+use eunoe_types::TimeMs;
 
-use super::holds::expired_days::{self, Done};
+use super::overdue::days::{self, Done};
 use super::{RightsService, expiry};
 use crate::stored::stored_kid;
 
@@ -26,12 +27,10 @@ const RETRY_ROUNDS: u64 = 3_600;
 const PAGE: usize = 256;
 
 /// What the leader knows of a job from the previous round.
-#[derive(Clone, Copy, PartialEq, Eq)]
 struct Seen {
     version: u64,
-    /// If a hold or a restore blocked the job: the number of holds that its tenant had released by then, and the
-    /// last incarnation that it had confirmed.
-    blocked_at: Option<(u64, Incarnation)>,
+    /// Set if its last run has left work.
+    blocked_by: Option<Kept>,
 }
 
 #[derive(Default)]
@@ -122,21 +121,24 @@ impl Runner {
             for (name, row) in page {
                 let tenant = name.owner;
                 let version = row.sealed.version;
-                let row = control.with_view(|view| control::rights(view, &tenant))??;
-                let releases = row.map(|row| (row.releases, row.confirmed));
                 let known = earlier.get(&name).filter(|seen| seen.version == version);
-                let mut blocked_at = known.and_then(|seen| seen.blocked_at);
-                // A new job is left for one round to the call that created it.
-                if known.is_some() && (blocked_at != releases || self.round.is_multiple_of(RETRY_ROUNDS)) {
+                let mut blocked_by = known.and_then(|seen| seen.blocked_by.clone());
+                let is_due = match &blocked_by {
+                    Some(_) if self.round.is_multiple_of(RETRY_ROUNDS) => true,
+                    Some(kept) => Keeping::of(rights.context.records(), tenant).may_be_freed(kept)?,
+                    // A new job is left for one round to the call that created it.
+                    None => known.is_some(),
+                };
+                if is_due {
                     let mut cleanup = Cleanup::default();
                     match rights.run_job(tenant, stored_kid(&name.id)?, &mut cleanup).await {
-                        Ok(()) => blocked_at = releases.filter(|_| cleanup.pending),
+                        Ok(kept) => blocked_by = cleanup.pending.then_some(kept),
                         Err(error) if error.fault.is_some() => return Err(error),
                         // One failing job must not stop the others.
                         Err(error) => failure = Some(error),
                     }
                 }
-                self.jobs.insert(name, Seen { version, blocked_at });
+                self.jobs.insert(name, Seen { version, blocked_by });
             }
         }
     }
@@ -150,7 +152,7 @@ impl Runner {
         for (tenant, id, _) in holds.iter().filter(|(_, _, hold)| hold.is_released) {
             rights.finish_release(*tenant, *id).await?;
         }
-        self.days = Box::pin(expired_days::remove_unkept(rights.context.records(), &self.days)).await?;
+        self.days = Box::pin(days::remove_unkept(rights, &self.days)).await?;
         Ok(())
     }
 }

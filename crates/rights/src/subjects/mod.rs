@@ -7,6 +7,7 @@ pub(crate) mod attributes;
 mod cleanup;
 mod consent;
 mod deferred;
+mod ended_purposes;
 pub(crate) mod erasing;
 mod evidence;
 mod expiry;
@@ -20,6 +21,7 @@ mod minimise;
 mod notices;
 mod objection;
 mod obsolete;
+mod overdue;
 pub mod rectify;
 mod reinstate;
 mod reinstate_conversations;
@@ -39,6 +41,7 @@ use eunoe_chat::cipher::Cipher;
 use eunoe_chat::gate::PolicyGate;
 use eunoe_chat::ledger::AccessLedger;
 use eunoe_chat::messaging::ChatService;
+use eunoe_chat::records::Records;
 use eunoe_chat::retention_rules::RetentionService;
 use eunoe_chat::storage::cache::ConversationCache;
 
@@ -62,4 +65,11 @@ pub struct RightsService {
     pub(crate) notifier: Arc<Notifier>,
     pub(crate) cascade: Arc<ErasureCascade>,
     pub(crate) chat: Arc<ChatService>,
+}
+
+impl RightsService {
+    /// Returns the records that it reads.
+    pub fn records(&self) -> Records<'_> {
+        self.context.records()
+    }
 }

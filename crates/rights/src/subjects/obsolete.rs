@@ -4,23 +4,25 @@ use eunoe_chat::attribute_ids::identifying_ids;
 use eunoe_chat::gate::permit;
 use eunoe_chat::gate::permit::Rules;
 use eunoe_chat::gate::permitted::Permitted;
+use eunoe_chat::keeping::{Keeping, Kept};
 use eunoe_chat::records::Records;
 use eunoe_chat::storage::journal::Journal;
 use eunoe_chat::storage::loss::Loss;
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::control;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite, StoredRecord};
-use eunoe_proto::record::Status;
-use eunoe_proto::rights::{AutomatedDecision, Cleanup};
+use eunoe_proto::record::{PurposeStatus, Status};
+use eunoe_proto::rights::AutomatedDecision;
 use eunoe_types::{Kid, limits};
 
 use super::attributes::loss_of;
-use super::inventory::{self, End, NamedBy, Owner, Purpose};
+use super::ended_purposes::cause_of;
+use super::inventory::{self, NamedBy, Owner, Purpose};
+use crate::clearance::Cause;
 
 /// The records of one person, or of one of their conversations.
 #[derive(Clone, Copy)]
 pub(super) struct Sweep<'a> {
-    pub(super) tenant: Kid,
+    pub(super) person: Kid,
     pub(super) owner: (Owner, Kid),
     /// The person's status.
     pub(super) status: &'a Status,
@@ -30,22 +32,25 @@ pub(super) struct Sweep<'a> {
     pub(super) ahead_of_erasure: Option<&'a Rules>,
 }
 
-/// Deletes an owner's records of ended purposes, and returns whether a hold kept none of them.
+/// Deletes an owner's records of ended purposes, and notes what keeps any. Returns the number of deleted attributes.
 pub(super) async fn delete_obsolete(
-    records: Records<'_>,
+    keeping: Keeping<'_>,
     sweep: Sweep<'_>,
-    cleanup: &mut Cleanup,
-) -> ApiResult<bool> {
+    kept: &mut Kept,
+) -> ApiResult<u64> {
+    let records = keeping.records()?;
     let (owner, kid) = sweep.owner;
-    let control = records.groups.control();
-    let is_held = !control
-        .with_view(|view| control::holds_of_person(view, &kid))??
-        .is_empty();
-    let mut is_clean = true;
+    let journal = Journal {
+        records,
+        tenant: keeping.tenant,
+        owner: kid,
+    };
+    let mut attributes = 0;
     for (collection, lifecycle) in inventory::owned_by(owner) {
         let Purpose::Declared(named_by) = lifecycle.purpose else {
             continue;
         };
+        let is_attribute = collection == Collection::Attribute;
         let prefix = RecordName::new(collection, kid, []);
         let mut after = None;
         loop {
@@ -54,52 +59,51 @@ pub(super) async fn delete_obsolete(
                 .await?;
             let Some((last, _)) = page.last() else { break };
             after = Some(last.clone());
-            let is_attribute = collection == Collection::Attribute;
             let mut writes = Vec::new();
             let mut lost = Vec::new();
+            let mut unkept = None;
             for (name, row) in page {
-                let delete = RecordWrite::delete(name.clone(), Expected::Version(row.sealed.version));
+                let ended = ended_purpose(records, sweep, named_by, &name, &row).await?;
+                let is_unneeded = |rules: &Rules| is_attribute && !identifying_ids(rules).contains(&name.id);
+                let cause = match ended {
+                    _ if sweep.ahead_of_erasure.is_some_and(is_unneeded) => Cause::AheadOfErasure,
+                    Some(entry) => cause_of(sweep.person, entry),
+                    None => continue,
+                };
+                match keeping.record(&name, cause.removal()).await? {
+                    Ok(proof) => unkept = Some(proof),
+                    Err(keeper) => {
+                        kept.note(keeper);
+                        continue;
+                    }
+                }
+                writes.push(RecordWrite::delete(
+                    name.clone(),
+                    Expected::Version(row.sealed.version),
+                ));
                 // A restore derives from the status what is obsolete, but not what went ahead of an erasure.
-                if is_obsolete(records, sweep, named_by, &name, &row).await? {
-                    writes.push(delete);
-                } else if is_attribute
-                    && sweep
-                        .ahead_of_erasure
-                        .is_some_and(|rules| !identifying_ids(rules).contains(&name.id))
-                {
-                    writes.push(delete);
-                    lost.extend(
-                        records
-                            .open_permitted(&Permitted::for_write(name), row)?
-                            .as_ref()
-                            .map(loss_of),
-                    );
+                if ended.is_none() {
+                    let stored = records.open_permitted(&Permitted::for_write(name), row)?;
+                    lost.extend(stored.as_ref().map(loss_of));
                 }
             }
-            // A hold does not keep records from expiring, so it keeps only those that would not.
-            if is_held && lifecycle.end != End::Retention {
-                is_clean &= writes.is_empty();
-            } else {
-                cleanup.deleted_attributes += if is_attribute { writes.len() as u64 } else { 0 };
-                let journal = Journal {
-                    records,
-                    tenant: sweep.tenant,
-                    owner: kid,
-                };
-                Loss::commit_attributes(journal, &lost, true, writes).await?;
+            if let Some(unkept) = unkept {
+                attributes += if is_attribute { writes.len() as u64 } else { 0 };
+                Loss::commit_attributes(journal, &lost, true, writes, unkept).await?;
             }
         }
     }
-    Ok(is_clean)
+    Ok(attributes)
 }
 
-async fn is_obsolete(
+/// Returns the person's entry for a record's purpose, if that has ended since the record was stored.
+async fn ended_purpose<'a>(
     records: Records<'_>,
-    sweep: Sweep<'_>,
+    sweep: Sweep<'a>,
     named_by: NamedBy,
     name: &RecordName,
     row: &StoredRecord,
-) -> ApiResult<bool> {
+) -> ApiResult<Option<&'a PurposeStatus>> {
     let purpose = match named_by {
         NamedBy::IdPrefix => name
             .id
@@ -124,8 +128,5 @@ async fn is_obsolete(
     };
     let mut ended = sweep.status.purposes.iter().filter(|entry| entry.has_ended);
     let entry = ended.find(|entry| permit::purpose_of(entry).as_bytes() == purpose);
-    Ok(
-        entry
-            .is_some_and(|entry| permit::current_key(entry).is_none_or(|key| !row.sealed.refs.contains(key))),
-    )
+    Ok(entry.filter(|entry| permit::current_key(entry).is_none_or(|key| !row.sealed.refs.contains(key))))
 }

@@ -18,7 +18,7 @@ use prost::Message as _;
 
 use super::RightsService;
 use super::family::strictness;
-use crate::clearance::obstacles::open_cases;
+use crate::clearance::open_rights::open_cases;
 use crate::stored::{fence_of, job_name, reference_of};
 
 /// Maximum decisions in one queue.

@@ -11,6 +11,7 @@ mod export;
 mod finding;
 mod gate;
 mod identity;
+mod keeping;
 mod linking;
 mod policy;
 mod privacy_link;

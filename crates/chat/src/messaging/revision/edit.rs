@@ -18,6 +18,7 @@ use crate::gate::masking::Masking;
 use crate::gate::ownership::Writer;
 use crate::gate::permit::{self, Refusal};
 use crate::gate::permitted::Permitted;
+use crate::keeping::{Removal, Unkept};
 use crate::messaging::conversations::reply_error;
 use crate::messaging::idempotency::request_id;
 use crate::messaging::{ChatService, MessageRef};
@@ -131,7 +132,7 @@ impl ChatService {
             if let Some(applied_edit) = self.applied_edit(&cached.id, &target, &id, &input).await? {
                 return self.journal_retry(&cached, &input, applied_edit).await;
             }
-            let loss = self.may_edit(&tenant, &cached, &target, &input).await?;
+            let (loss, unkept) = self.may_edit(&tenant, &cached, &target, &input).await?;
             let (sections, attachments) = self
                 .encrypt_edit(&tenant, &cached, &keys, &target, &input)
                 .await?;
@@ -146,7 +147,7 @@ impl ChatService {
             };
             self.note_edit(tenant_id, caller, &cached, &target, &sections)
                 .await?;
-            let reply = loss.commit(operation, trace).await?;
+            let reply = loss.commit(operation, trace, unkept).await?;
             if let Reply::Rejected(data::Rejection::EditConflict | data::Rejection::RecordConflict) = reply {
                 continue;
             }
@@ -365,7 +366,7 @@ impl ChatService {
         cached: &CachedConversation,
         edit_target: &EditTarget,
         input: &Revision,
-    ) -> ApiResult<Loss<'_>> {
+    ) -> ApiResult<(Loss<'_>, Unkept)> {
         if let RevisionState::Redacted { .. } = edit_target.row.revision_state {
             return Err(rejection_error(&data::Rejection::MessageRedacted));
         }
@@ -380,9 +381,13 @@ impl ChatService {
         if !self.is_fully_readable(edit_target)? {
             return Err(ApiError::erased());
         }
-        let loss = Loss::of_message(&self.context.groups, cached.tenant(), &cached.id).await?;
         let rules = self.gate.rules(cached.tenant())?;
         let purpose = cached.purpose_name(edit_target.row.purpose);
+        let removal = match input.author {
+            Some(_) => Removal::by_change(&rules, purpose),
+            None => Removal::Exempt,
+        };
+        let loss = Box::pin(self.loss_of(cached, edit_target, removal)).await?;
         for (_, refs) in &edit_target.keys {
             // New content would be encrypted under the current purpose key, and so be served again.
             for owner in refs.owners() {

@@ -7,11 +7,12 @@ use eunoe_types::{MessageId, Seq, TenantId, TimeMs};
 
 use crate::call::caller::{Caller, Reader};
 use crate::gate::permit::Refusal;
+use crate::keeping::Removal;
 use crate::messaging::conversations::reply_error;
 use crate::messaging::{ChatService, MessageRef};
 use crate::records::retry_conflicts;
 use crate::storage::journal::Entry;
-use crate::storage::loss::{Loss, Trace};
+use crate::storage::loss::Trace;
 use crate::storage::naming::ConversationName;
 
 /// Acknowledges that a message's content was removed.
@@ -59,7 +60,7 @@ impl ChatService {
         if self.gate.awaits_confirmation(cached.tenant())? {
             return Err(Refusal::RestoreUnconfirmed.into());
         }
-        let loss = Loss::of_message(&self.context.groups, cached.tenant(), &cached.id).await?;
+        let (loss, unkept) = Box::pin(self.loss_of(&cached, &target, Removal::ByController)).await?;
         if !matches!(target.row.revision_state, RevisionState::Redacted { .. }) {
             self.ledger
                 .note_message_change(tenant, caller, ChangeKind::Redaction, &cached, target.owners())
@@ -79,7 +80,7 @@ impl ChatService {
             self.journal(&cached),
             Entry::Redaction(target.row.id, first_reason),
         );
-        let reply = loss.commit(operation, trace).await?;
+        let reply = loss.commit(operation, trace, unkept).await?;
         let Reply::Redacted(redacted) = reply else {
             return Err(reply_error(&reply));
         };

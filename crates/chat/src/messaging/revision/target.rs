@@ -7,7 +7,10 @@ use eunoe_core::data::{
 use eunoe_crypto::{KeyKind, KeyRefs};
 use eunoe_types::{ConversationId, Day, Fault, Kid, Seq};
 
+use crate::keeping::{Keeping, Removal, Unkept};
 use crate::messaging::{ChatService, MessageRef};
+use crate::storage::cache::CachedConversation;
+use crate::storage::loss::Loss;
 use crate::storage::rejection::{no_such_message, rejection_error};
 
 /// A message's state before an edit.
@@ -52,6 +55,26 @@ impl EditTarget {
 }
 
 impl ChatService {
+    /// Starts the loss of a message's content, and fails if something keeps that.
+    pub(super) async fn loss_of(
+        &self,
+        cached: &CachedConversation,
+        target: &EditTarget,
+        removal: Removal,
+    ) -> ApiResult<(Loss<'_>, Unkept)> {
+        let loss = Loss::start(&self.context.groups, &cached.id).await?;
+        let owners = loss
+            .owners(Keeping::of(self.context.records(), cached.tenant()))
+            .await?;
+        let sections = target.keys.iter().map(|(_, refs)| refs);
+        match owners.message(target.author, sections, removal)? {
+            Ok(unkept) => Ok((loss, unkept)),
+            Err(keeper) => {
+                Err(keeper.refusal("a legal hold keeps the conversation's messages from being changed"))
+            }
+        }
+    }
+
     /// Reads a message under its stored number. Pass the barriers first.
     pub(super) async fn message_page(&self, id: &ConversationId, message: &MessageRef) -> ApiResult<Page> {
         let query = MessageAt {

@@ -1,5 +1,6 @@
 //! Repeats the changes of a tenant's [journal](eunoe_chat::storage::journal) that the restored data lacks.
 
+use eunoe_chat::keeping::Unkept;
 use eunoe_chat::messaging::conversations::reply_error;
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::journal::{Entry, Journal};
@@ -168,7 +169,11 @@ impl Replay<'_> {
             reason,
         });
         let loss = Loss::start(groups, id).await?;
-        is_applied(&loss.commit(redaction, Trace::Derived).await?)
+        is_applied(
+            &loss
+                .commit(redaction, Trace::Derived, Unkept::NOTHING_LEFT)
+                .await?,
+        )
     }
 
     /// Repeats a redaction.

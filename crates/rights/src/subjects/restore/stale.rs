@@ -2,6 +2,7 @@
 //! with the restore. No legal hold keeps them, because they were gone when it was placed.
 
 use eunoe_chat::gate::permitted::Permitted;
+use eunoe_chat::keeping::Unkept;
 use eunoe_chat::storage::journal::{Entry, Journal};
 use eunoe_chat::storage::loss::Loss;
 use eunoe_cluster::api_error::ApiResult;
@@ -71,7 +72,7 @@ async fn remove_attributes(
                 .map(|name| RecordWrite::delete(name, Expected::Any))
                 .collect();
             drop(keys);
-            Loss::commit_attributes(journal, &[], false, writes).await?;
+            Loss::commit_attributes(journal, &[], false, writes, Unkept::NOTHING_LEFT).await?;
             removed += 1;
         }
         if last.is_none() {

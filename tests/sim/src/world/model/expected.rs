@@ -48,7 +48,7 @@ pub(super) struct Message {
     has_conversation_ended: bool,
     /// Whether it was removed ahead of a deferred erasure, unless a hold kept it.
     pub(super) may_be_removed: bool,
-    /// Whether its conversation was closed as idle. `None` if a hold or a restriction of another person may keep it.
+    /// Whether its conversation was closed as idle. `None` if a hold may keep it open.
     is_closed: Option<bool>,
 }
 
@@ -251,11 +251,9 @@ impl Model {
 
     fn let_days_pass(&mut self) {
         for at in 0..self.messages.len() {
-            let Message {
-                person, about, chat, ..
-            } = self.messages[at];
-            let is_kept = !self.is_in_use(person) || self.is_restricted(person);
-            let is_known = self.holds.is_empty() && about.is_none() && chat.opener.is_none();
+            let person = self.messages[at].person;
+            let is_kept = !self.is_in_use(person) || self.people[person].is_restricted;
+            let is_known = self.holds.is_empty();
             self.messages[at].is_closed = (is_kept || is_known).then_some(!is_kept);
         }
     }
