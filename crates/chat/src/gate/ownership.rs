@@ -13,7 +13,7 @@ use eunoe_types::{KeyRefs, Kid, MessageId, limits};
 
 use super::PolicyGate;
 use super::permit::{self, Involvement, Refusal, Rules};
-use super::permitted_read::{Content, ReadFor};
+use super::permitted_read::{Authorship, Content, ReadFor};
 use crate::storage::cache::CachedConversation;
 use crate::storage::naming::Person;
 use crate::storage::rejection::rejection_error;
@@ -64,8 +64,12 @@ pub(crate) struct Ownership<'a> {
     /// The person served, if the principal is staff and the tenant has rules. Their purpose key is used
     /// instead of the principal's.
     served: Option<Kid>,
+    /// Whether `second` annotates as staff. The annotation then has no purpose key of theirs.
+    is_second_staff: bool,
     /// The author's key, if there is one.
     pub(crate) author: Option<Kid>,
+    /// The subject keys of the message that an annotation is on.
+    pub(crate) inherited: Vec<Kid>,
 }
 
 /// The subject keys of a part.
@@ -146,8 +150,25 @@ impl PolicyGate {
             first,
             is_first_late: cached.is_own_principal(),
             second: author.filter(|kid| (author_owns || writer.annotates()) && Some(*kid) != first),
+            is_second_staff: !author_owns,
             author,
+            inherited: Vec::new(),
         })
+    }
+
+    /// Checks a purpose for the people whose keys an annotation inherits, apart from those of the whole conversation.
+    pub(crate) fn permit_inherited(
+        &self,
+        cached: &CachedConversation,
+        keys: &[Kid],
+        purpose: &str,
+    ) -> ApiResult<()> {
+        let rules = self.rules(cached.tenant())?;
+        let is_principal = |kid: &Kid| cached.profile == Profile::Support && *kid == cached.principal;
+        for kid in keys.iter().filter(|kid| rules.is_active && !is_principal(kid)) {
+            self.permit(&rules, Some(*kid), purpose, Involvement::Mentioned)?;
+        }
+        Ok(())
     }
 
     /// Learns whether a visitor has joined a conversation of staff. A follower applies late, and would store the next
@@ -209,7 +230,7 @@ impl PolicyGate {
         if author_owns && (author.is_none() || author != served) {
             permit(author, Involvement::Owner)?;
         } else if writer.annotates() {
-            permit(author, Involvement::Mentioned)?;
+            permit(author, Involvement::Staff)?;
         }
         let mut all_have_keys = author.is_some();
         for subject in about {
@@ -280,13 +301,23 @@ impl PolicyGate {
             keys.push(second);
         }
         let mut purpose_keys = Vec::new();
-        let others = keys.iter().filter(|kid| ownership.first != Some(**kid));
+        let staff = ownership.second.filter(|_| ownership.is_second_staff);
+        let others = keys
+            .iter()
+            .filter(|kid| ![ownership.first, staff].contains(&Some(**kid)));
         for person in ownership.served.or(ownership.first).iter().chain(others) {
             let key = self.purpose_key(&ownership.rules, *person, ownership.purpose)?;
             purpose_keys.extend(key.filter(|key| !purpose_keys.contains(key)));
         }
         keys.extend(&purpose_keys);
+        keys.extend(&ownership.inherited);
         keys.sort_unstable();
+        keys.dedup();
+        if keys.len() > KeyRefs::OWNERS_MAX {
+            let rule = "must not be about so many people: an annotation needs the key of each, and of their consents, \
+                        and can have 10";
+            return Err(ApiError::invalid("parent_message_id", rule));
+        }
         Ok(PartOwners { keys, purpose_keys })
     }
 
@@ -305,8 +336,7 @@ impl PolicyGate {
     pub(crate) fn is_withheld_meanwhile<'a>(
         &self,
         cached: &CachedConversation,
-        author: Kid,
-        is_by_visitor: bool,
+        by: Authorship,
         purpose: u8,
         sections: impl Iterator<Item = &'a KeyRefs>,
     ) -> ApiResult<bool> {
@@ -314,12 +344,7 @@ impl PolicyGate {
             let rules = self.rules(cached.tenant())?;
             let name = cached.purpose_name(purpose);
             for refs in sections.filter(|_| rules.is_active) {
-                let content = Content {
-                    refs,
-                    author,
-                    is_by_visitor,
-                    purpose,
-                };
+                let content = Content { refs, by, purpose };
                 if self
                     .refusal(&rules, cached, &content, ReadFor::named(name))?
                     .is_some()

@@ -32,6 +32,8 @@ pub enum Involvement {
     Owner,
     /// It is only about the person.
     Mentioned,
+    /// It is their annotation as an agent or a bot. Their restriction counts, but no decision about their own purposes.
+    Staff,
 }
 
 /// Why processing is not permitted.
@@ -153,6 +155,9 @@ impl Rules {
         }
         if purpose.is_none() && self.settings.policy.is_some() {
             return Err(Refusal::PurposeUndeclared);
+        }
+        if involvement == Involvement::Staff {
+            return Ok(());
         }
         let decision = entry(status, name).and_then(|entry| entry.decision.as_ref());
         let state = decision.map(PurposeDecision::state);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use eunoe_core::data::Viewer;
+use eunoe_core::data::{MessageRow, ParticipantKind, ParticipantRow, Profile, Viewer};
 use eunoe_types::{KeyRefs, Kid};
 
 use super::permit::Rules;
@@ -78,11 +78,38 @@ impl PermittedRead {
     }
 }
 
+/// Who wrote a message, and how.
+#[derive(Clone, Copy)]
+pub struct Authorship {
+    /// The author's key.
+    pub author: Kid,
+    /// Whether they wrote it as a visitor.
+    pub is_by_visitor: bool,
+    /// Whether the message is an annotation.
+    pub is_annotation: bool,
+}
+
+impl Authorship {
+    /// That of a stored message.
+    pub fn of(message: &MessageRow, author: &ParticipantRow) -> Self {
+        Self {
+            author: author.kid,
+            is_by_visitor: author.kind == ParticipantKind::Visitor,
+            is_annotation: message.is_annotation(),
+        }
+    }
+
+    /// Returns the author, if the message is their annotation as staff. It has their key, but is work for another
+    /// person, so it does not end with their own purposes.
+    pub fn annotating_staff(self, profile: Profile) -> Option<Kid> {
+        (self.is_annotation && !self.is_by_visitor && profile == Profile::Support).then_some(self.author)
+    }
+}
+
 /// Stored content, as far as the policy check depends on it.
 pub(super) struct Content<'a> {
     pub(super) refs: &'a KeyRefs,
-    pub(super) author: Kid,
-    pub(super) is_by_visitor: bool,
+    pub(super) by: Authorship,
     /// The number of the purpose for which it was stored.
     pub(super) purpose: u8,
 }

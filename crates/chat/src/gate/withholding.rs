@@ -9,7 +9,7 @@ use eunoe_types::Kid;
 use super::PolicyGate;
 use super::permit::{self, Involvement, Refusal, Rules, is_permitted};
 use super::permitted::Permitted;
-use super::permitted_read::{Content, PermittedRead, ReadFor};
+use super::permitted_read::{Authorship, Content, PermittedRead, ReadFor};
 use crate::storage::attachment::StoredAttachment;
 use crate::storage::cache::CachedConversation;
 use crate::storage::encrypted::{EncryptedPage, EncryptedView, ObsoletePurpose, SectionKind};
@@ -118,8 +118,7 @@ impl PolicyGate {
     ) -> ApiResult<Permitted<StoredAttachment>> {
         let content = Content {
             refs: &stored.keys.refs,
-            author: author.kid,
-            is_by_visitor: author.kind == ParticipantKind::Visitor,
+            by: Authorship::of(message, author),
             purpose: message.purpose,
         };
         let rules = self.rules(read.conversation.tenant())?;
@@ -146,7 +145,7 @@ impl PolicyGate {
         let served = cached.served();
         let unkeyed = served
             .into_iter()
-            .chain(content.is_by_visitor.then_some(content.author));
+            .chain(content.by.is_by_visitor.then_some(content.by.author));
         let unkeyed = unkeyed.filter(|kid| !content.refs.contains(*kid));
         // An earlier release made the staff who opened a conversation its principal, but they own none of it.
         let is_opener = |kid: &Kid| *kid == cached.principal && served.is_some_and(|served| served != *kid);
@@ -156,14 +155,18 @@ impl PolicyGate {
             .map(|key| key.kid)
             .filter(|kid| !is_opener(kid));
         for owner in keyed.chain(unkeyed) {
-            let is_own = owner == content.author && (content.is_by_visitor || served.is_none());
-            let involvement = match is_own || Some(owner) == served {
+            let is_own = owner == content.by.author && (content.by.is_by_visitor || served.is_none());
+            let is_staff = content.by.annotating_staff(cached.profile) == Some(owner);
+            let involvement = match is_own {
+                _ if Some(owner) == served => Involvement::Owner,
+                _ if is_staff => Involvement::Staff,
                 true => Involvement::Owner,
                 false => Involvement::Mentioned,
             };
             let cached_status = self.status(rules, owner)?;
             let status = cached_status.as_ref().map(|cached| &cached.status);
-            let is_obsolete = permit::is_obsolete(status, stored_for, content.refs);
+            let is_obsolete =
+                involvement != Involvement::Staff && permit::is_obsolete(status, stored_for, content.refs);
             let is_restricted = permit::is_restricted(status) && !read.is_exempt(rules);
             let own = rules
                 .permit(status, read.purpose, involvement)
@@ -242,8 +245,7 @@ impl PolicyGate {
                 };
                 let content = Content {
                     refs: &set.refs,
-                    author: author.kid,
-                    is_by_visitor: author.kind == ParticipantKind::Visitor,
+                    by: Authorship::of(row, author),
                     purpose: row.purpose,
                 };
                 if self.refusal(&rules, cached, &content, read)?.is_some() {

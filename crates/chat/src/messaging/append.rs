@@ -8,7 +8,7 @@ use eunoe_cluster::groups::{SubmitError, Submitted};
 use eunoe_cluster::telemetry::metrics;
 use eunoe_core::Capability;
 use eunoe_core::data::{
-    self, Append, AppendOptions, Appended, AttachmentLink, NewParticipant, Operation, Parent,
+    self, Append, AppendOptions, Appended, AttachmentLink, ChildKind, NewParticipant, Operation, Parent,
     ParticipantKind, ParticipantRef, Predecessor, Profile,
 };
 use eunoe_crypto::MessageAad;
@@ -24,6 +24,7 @@ use crate::cipher::encrypt::EncryptedSection;
 use crate::gate::growth::Growth;
 use crate::gate::masking::Masking;
 use crate::gate::ownership::{NewMessage, Writer};
+use crate::gate::permitted_read::Authorship;
 use crate::storage::cache::{CachedConversation, Numbers};
 use crate::storage::content::{PartContent, PartInput};
 use crate::storage::journal::Entry;
@@ -75,6 +76,8 @@ pub struct Ack {
     pub redacted: bool,
     /// How many card numbers and IBANs are masked in it.
     pub masked: u32,
+    /// Whether it is an annotation, and has made its author a participant.
+    pub annotator_joined: bool,
 }
 
 /// An encrypted message that is not in the Raft log yet.
@@ -87,6 +90,7 @@ pub(crate) struct EncryptedMessage {
     sections: Vec<EncryptedSection>,
     attachments: Vec<AttachmentLink>,
     pub(super) options: AppendOptions,
+    annotator_joins: bool,
 }
 
 struct Author {
@@ -141,11 +145,22 @@ impl ChatService {
         let options = self.options(message).await?;
         let writer = Writer::Named(&message.author, Some(NewMessage { id, purpose, options }));
         let about = PartInput::all_about(&message.parts);
-        let ownership = self
+        let annotated = message.parent.filter(|it| it.kind == ChildKind::Annotation);
+        let inherited = match annotated {
+            Some(parent) => {
+                Box::pin(self.keys_of_parent(&cached, parent.id, &message.purpose, message.is_private))
+                    .await?
+            }
+            None => Vec::new(),
+        };
+        let mut ownership = self
             .gate
             .authorise(tenant, &cached, &message.purpose, writer, &about)
             .await?;
+        ownership.inherited = inherited;
         let author_kid = ownership.author.ok_or_else(ApiError::erased)?;
+        let annotator_joins =
+            annotated.is_some() && Box::pin(self.is_new_participant(&cached, author_kid)).await?;
         let bucket = Bucket {
             class: cached.retention,
             day: time.day(),
@@ -187,6 +202,7 @@ impl ChatService {
             sections,
             attachments,
             options,
+            annotator_joins,
         })
     }
 
@@ -296,12 +312,16 @@ impl ChatService {
             erased: self.cipher.is_erased_meanwhile(&encrypted.sections).await?,
             withheld: self.gate.is_withheld_meanwhile(
                 &encrypted.cached,
-                encrypted.author.kid,
-                encrypted.author.kind == ParticipantKind::Visitor,
+                Authorship {
+                    author: encrypted.author.kid,
+                    is_by_visitor: encrypted.author.kind == ParticipantKind::Visitor,
+                    is_annotation: Parent::is_annotated(encrypted.options.parent),
+                },
                 encrypted.purpose,
                 encrypted.sections.iter().map(|section| &section.refs),
             )?,
             redacted: false,
+            annotator_joined: encrypted.annotator_joins,
             masked,
             id: encrypted.id,
             seq: appended.seq,

@@ -104,6 +104,7 @@ impl ChatService {
             erased: first.erased && !withheld,
             withheld,
             masked: first.masked(message.masked),
+            annotator_joined: false,
             redacted: matches!(first.view.revision_state, RevisionState::Redacted { .. }),
         }))
     }

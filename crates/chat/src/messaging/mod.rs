@@ -1,6 +1,7 @@
 //! Conversations, messages, attachments and tails.
 
 pub mod activity;
+mod annotated;
 mod append;
 mod atomic;
 pub mod attachment;

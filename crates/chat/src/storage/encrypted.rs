@@ -5,13 +5,19 @@ use std::ops::Deref;
 use eunoe_core::data::{ConversationRow, HeadRow, MessageRow, Page, ParticipantRow, StoredSection};
 use eunoe_types::{ConversationId, Kid};
 
-/// What the policy check distinguishes sections by: the numbers of their key set, author and purpose.
+/// What the policy check distinguishes sections by: the numbers of their key set, author and purpose, and whether they
+/// are an annotation's.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) struct SectionKind(u32, u32, u8);
+pub(crate) struct SectionKind(u32, u32, u8, bool);
 
 impl SectionKind {
     pub(crate) fn of(message: &MessageRow, section: &StoredSection) -> Self {
-        Self(section.key_set, message.participant, message.purpose)
+        Self(
+            section.key_set,
+            message.participant,
+            message.purpose,
+            message.is_annotation(),
+        )
     }
 }
 

@@ -2,6 +2,7 @@
 
 use eunoe_chat::gate::ended::{self, Opening};
 use eunoe_chat::gate::permit::{self, Rules};
+use eunoe_chat::gate::permitted_read::Authorship;
 use eunoe_chat::keeping::{Keeper, Keeping, Kept};
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::held;
@@ -213,6 +214,7 @@ impl Cleaning<'_> {
         let content = Content {
             groups,
             person,
+            profile: row.profile,
             is_own,
             kept_keys: &self.kept_keys,
         };
@@ -261,6 +263,7 @@ impl Cleaning<'_> {
 struct Content<'a> {
     groups: &'a Groups,
     person: Kid,
+    profile: Profile,
     /// Whether the conversation is about the person.
     is_own: bool,
     kept_keys: &'a [Kid],
@@ -270,6 +273,10 @@ impl Content<'_> {
     /// Whether a message of an ended purpose is by or about the person, and no erasure of a purpose key removes it.
     fn needs_redaction(&self, message: &SealedMessage) -> Result<bool, Fault> {
         let person = self.person;
+        let staff = Authorship::of(&message.row, &message.author).annotating_staff(self.profile);
+        if staff == Some(person) {
+            return Ok(false);
+        }
         let is_keyed = |refs: &KeyRefs| refs.contains(person);
         let is_visitor = message.author.kind == ParticipantKind::Visitor;
         let is_by_person = message.author.kid == person && (is_visitor || message.keys.iter().any(is_keyed));

@@ -240,6 +240,7 @@ pub(super) fn ack(ack: &Ack) -> proto::Ack {
         position: ack.position.encode(),
         replayed: ack.replayed,
         masked: ack.masked,
+        annotator_joined: ack.annotator_joined,
         state: match (ack.redacted, ack.erased || ack.withheld) {
             (true, _) => proto::ContentState::Redacted,
             (false, true) => unavailable(ack.withheld),

@@ -16,6 +16,8 @@ class Ack(TypedDict):
     replayed: bool
     masked: int
     """How many card numbers and IBANs the node masked."""
+    annotator_joined: bool
+    """Whether an annotation has made its author a participant, who can now read the conversation."""
 
 
 class Attachment(TypedDict):
@@ -136,7 +138,14 @@ def summary(entry: types.InboxEntry) -> Summary:
 
 def ack(stored: types.Ack) -> Ack:
     time = stored.time.ToJsonString()
-    return Ack(id=stored.message_id, seq=stored.seq, time=time, replayed=stored.replayed, masked=stored.masked)
+    return Ack(
+        id=stored.message_id,
+        seq=stored.seq,
+        time=time,
+        replayed=stored.replayed,
+        masked=stored.masked,
+        annotator_joined=stored.annotator_joined,
+    )
 
 
 def message(stored: types.Message) -> Message:

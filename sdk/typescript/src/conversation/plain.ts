@@ -71,6 +71,8 @@ export interface PlainAck {
   replayed: boolean;
   /** How many card numbers and IBANs were masked. */
   masked: number;
+  /** Whether an annotation has made its author a participant, who can now read the conversation. */
+  annotatorJoined?: boolean;
 }
 
 /** Converts a message from any call of the client. */
@@ -103,8 +105,16 @@ function plainAnnotation({ name, value, author, seq, private: isPrivate }: pb.An
 }
 
 export function plainAck(ack: pb.Ack): PlainAck {
-  const { messageId: id, seq, time, state, replayed, masked } = ack;
-  return { id, seq: Number(seq), time: iso(time), state: label(pb.ContentState, state), replayed, masked };
+  const { messageId: id, seq, time, state, replayed, masked, annotatorJoined } = ack;
+  return {
+    id,
+    seq: Number(seq),
+    time: iso(time),
+    state: label(pb.ContentState, state),
+    replayed,
+    masked,
+    annotatorJoined,
+  };
 }
 
 export function plainParticipant(participant: pb.Participant | undefined): PlainParticipant {

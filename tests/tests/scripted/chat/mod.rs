@@ -1,5 +1,6 @@
 //! Retries, pages and threads.
 
+mod annotations;
 mod idempotency;
 mod lists;
 mod threads;

@@ -46,10 +46,7 @@ fn an_erasure_keeps_the_replies_of_others_and_removes_the_persons_annotations() 
         assert_eq!(shown(peers, "--roots").await, ["question +1 bert:vote=3"]);
         peers.run("subject lift carl --informed").await;
         peers.run("subject erase anna").await;
-        assert_eq!(
-            shown(peers, "--roots").await,
-            ["ERASED +1 carl:vote=2 bert:vote=3"]
-        );
+        assert_eq!(shown(peers, "--roots").await, ["ERASED +1"]);
         assert_eq!(shown(peers, &thread).await, ["answer carl:vote=5"]);
 
         // An agent's answer belongs to the visitor, but their annotation is their own too.

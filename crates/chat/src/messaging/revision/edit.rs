@@ -18,6 +18,7 @@ use crate::gate::masking::Masking;
 use crate::gate::ownership::Writer;
 use crate::gate::permit::{self, Refusal};
 use crate::gate::permitted::Permitted;
+use crate::gate::permitted_read::Authorship;
 use crate::keeping::{Removal, Unkept};
 use crate::messaging::conversations::reply_error;
 use crate::messaging::idempotency::request_id;
@@ -174,8 +175,11 @@ impl ChatService {
                 erased: self.cipher.is_erased_meanwhile(&sections).await?,
                 withheld: self.gate.is_withheld_meanwhile(
                     &cached,
-                    target.author,
-                    target.is_by_visitor,
+                    Authorship {
+                        author: target.author,
+                        is_by_visitor: target.is_by_visitor,
+                        is_annotation: false,
+                    },
                     target.row.purpose,
                     sections.iter().map(|section| &section.refs),
                 )?,

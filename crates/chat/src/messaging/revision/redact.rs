@@ -5,12 +5,14 @@ use eunoe_core::data::{Operation, Redact, RedactionReason, Reply, RevisionState}
 use eunoe_proto::record::ChangeKind;
 use eunoe_types::{MessageId, Seq, TenantId, TimeMs};
 
+use super::target::EditTarget;
 use crate::call::caller::{Caller, Reader};
 use crate::gate::permit::Refusal;
 use crate::keeping::Removal;
 use crate::messaging::conversations::reply_error;
 use crate::messaging::{ChatService, MessageRef};
 use crate::records::retry_conflicts;
+use crate::storage::cache::CachedConversation;
 use crate::storage::journal::Entry;
 use crate::storage::loss::Trace;
 use crate::storage::naming::ConversationName;
@@ -31,7 +33,7 @@ pub struct RedactionAck {
 }
 
 impl ChatService {
-    /// Removes a message's content.
+    /// Removes a message's content. The current value of an annotation takes the earlier ones with it.
     pub async fn redact(
         &self,
         tenant: &TenantId,
@@ -56,14 +58,37 @@ impl ChatService {
     ) -> ApiResult<RedactionAck> {
         let cached = self.accessible(tenant, &Reader::Tenant, name, purpose).await?;
         let target = self.edit_target(&cached.id, message).await?;
-        let seq = target.seq;
         if self.gate.awaits_confirmation(cached.tenant())? {
             return Err(Refusal::RestoreUnconfirmed.into());
         }
-        let (loss, unkept) = Box::pin(self.loss_of(&cached, &target, Removal::ByController)).await?;
+        let mut targets = Vec::new();
+        for seq in Box::pin(self.superseded_by(&cached.id, &target)).await? {
+            targets.push(self.edit_target(&cached.id, &MessageRef::Seq(seq)).await?);
+        }
+        // A refusal must change nothing, so all are checked first.
+        for each in targets.iter().chain(targets.first().map(|_| &target)) {
+            Box::pin(self.loss_of(&cached, each, Removal::ByController)).await?;
+        }
+        // They go first, so that a failure in between brings none back.
+        for earlier in &targets {
+            Box::pin(self.redact_one(tenant, caller, &cached, earlier, reason)).await?;
+        }
+        Box::pin(self.redact_one(tenant, caller, &cached, &target, reason)).await
+    }
+
+    async fn redact_one(
+        &self,
+        tenant: &TenantId,
+        caller: &Caller,
+        cached: &CachedConversation,
+        target: &EditTarget,
+        reason: RedactionReason,
+    ) -> ApiResult<RedactionAck> {
+        let seq = target.seq;
+        let (loss, unkept) = self.loss_of(cached, target, Removal::ByController).await?;
         if !matches!(target.row.revision_state, RevisionState::Redacted { .. }) {
             self.ledger
-                .note_message_change(tenant, caller, ChangeKind::Redaction, &cached, target.owners())
+                .note_message_change(tenant, caller, ChangeKind::Redaction, cached, target.owners())
                 .await?;
         }
         let operation = Operation::Redact(Redact {
@@ -77,7 +102,7 @@ impl ChatService {
             RevisionState::Original | RevisionState::Edited { .. } => reason,
         };
         let trace = Trace::Message(
-            self.journal(&cached),
+            self.journal(cached),
             Entry::Redaction(target.row.id, first_reason),
         );
         let reply = loss.commit(operation, trace, unkept).await?;

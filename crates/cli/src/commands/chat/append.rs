@@ -104,11 +104,17 @@ pub(crate) async fn annotate(global: &Global, arguments: AnnotateArgs) -> Result
     let mut message = input::annotation(conversation_id, author, &global.purpose, parent, content);
     message.private = arguments.private;
     message.request_id = arguments.request_id;
-    print(global, &client.append(message).await?)
+    let ack = client.append(message).await?;
+    if ack.annotator_joined {
+        let warning = "the author was no participant, and can now read the conversation; to end that, run \
+                       `eunoe conversation remove`";
+        output::warn(global.output, warning);
+    }
+    print(global, &ack)
 }
 
 fn print(global: &Global, ack: &Ack) -> Result<(), Failure> {
-    let json = json!({
+    let mut json = json!({
         "seq": ack.seq,
         "message_id": ack.message_id,
         "replayed": ack.replayed,
@@ -116,6 +122,9 @@ fn print(global: &Global, ack: &Ack) -> Result<(), Failure> {
         "position": ack.position,
         "masked": ack.masked,
     });
+    if ack.annotator_joined {
+        json["annotator_joined"] = true.into();
+    }
     output::result(global.output, &json, || {
         let replayed = if ack.replayed { "  (already appended)" } else { "" };
         let is_withheld = ack.state() == ContentState::Withheld;

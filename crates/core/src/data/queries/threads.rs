@@ -1,6 +1,9 @@
 //! Pages of roots or of one thread, with the replies counted and the annotations read. The work of a query is
 //! limited. Notes that the reader does not see are not charged, so the length of a page reveals none.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
 use eunoe_types::{ConversationId, Fault, MessageId, Seq, limits};
 
 use super::Query;
@@ -190,7 +193,6 @@ impl Reading<'_> {
     /// Adds a message and its annotations.
     fn add(&mut self, seq: Seq, row: MessageRow) -> Result<(), Fault> {
         let end = Seq(u64::MAX);
-        let read = limits::ANNOTATIONS_READ_MAX;
         let replies = match row.parent {
             None => self
                 .listed(
@@ -206,24 +208,46 @@ impl Reading<'_> {
         };
         self.examined += replies;
         self.messages.push((seq, row));
-        let annotations = self.listed(seq, ChildKind::Annotation, seq, end, true, read + 1)?;
-        for seq in annotations.iter().take(read) {
-            let row = self.child(*seq)?;
-            self.messages.push((*seq, row));
-        }
+        let listed = self.listed(seq, ChildKind::Annotation, seq, end, true, EXAMINED_MAX)?;
+        let has_more_annotations = listed.len() > limits::ANNOTATIONS_READ_MAX;
+        let annotations = self.newest_of_each_author(listed)?;
         self.children.push(Children {
             replies: u32::try_from(replies).unwrap_or(u32::MAX),
-            annotations: annotations.len().min(read),
-            has_more_annotations: annotations.len() > read,
+            annotations: annotations.len(),
+            has_more_annotations,
         });
+        self.messages.extend(annotations);
         Ok(())
     }
 
+    /// Reads the annotations that a page has room for, newest first. The authors take turns, so that one who toggles a
+    /// reaction does not displace the others. Names are encrypted, so only the reader can drop what is superseded.
+    fn newest_of_each_author(&mut self, listed: Vec<Seq>) -> Result<Vec<(Seq, MessageRow)>, Fault> {
+        self.examined += listed.len();
+        let mut counts = BTreeMap::<u32, usize>::new();
+        let mut turns = Vec::new();
+        for seq in listed {
+            let row = self.stored_child(seq)?;
+            let turn = counts.entry(row.participant).or_default();
+            turns.push((*turn, seq, row));
+            *turn += 1;
+        }
+        turns.sort_by_key(|(turn, ..)| *turn);
+        turns.truncate(limits::ANNOTATIONS_READ_MAX);
+        turns.sort_by_key(|(_, seq, _)| Reverse(*seq));
+        self.bytes += turns.iter().map(|(.., row)| row.envelope_bytes()).sum::<usize>();
+        Ok(turns.into_iter().map(|(_, seq, row)| (seq, row)).collect())
+    }
+
     fn child(&mut self, seq: Seq) -> Result<MessageRow, Fault> {
-        let row = query::message(self.view, &self.query.id, seq)?;
-        let row = row.ok_or_else(|| Fault::broken("a listed reply or annotation is missing"))?;
+        let row = self.stored_child(seq)?;
         self.charge(&row);
         Ok(row)
+    }
+
+    fn stored_child(&self, seq: Seq) -> Result<MessageRow, Fault> {
+        let row = query::message(self.view, &self.query.id, seq)?;
+        row.ok_or_else(|| Fault::broken("a listed reply or annotation is missing"))
     }
 
     fn charge(&mut self, row: &MessageRow) {

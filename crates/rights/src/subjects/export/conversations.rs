@@ -6,6 +6,7 @@ use std::sync::Arc;
 use eunoe_chat::cipher::decrypt::{MaybeErased, MessageView, PartView, ParticipantView};
 use eunoe_chat::gate::permit;
 use eunoe_chat::gate::permitted::Permitted;
+use eunoe_chat::gate::permitted_read::Authorship;
 use eunoe_chat::messaging::attachment::send::CHUNK_BYTES;
 use eunoe_chat::storage::attachment::stored;
 use eunoe_chat::storage::content::PartContent;
@@ -142,7 +143,7 @@ impl Export {
                 .purposes
                 .get(usize::from(message.purpose))
                 .map_or("", String::as_str);
-            let (is_blocked, is_owner) = self.owners_of(message, &page, row.principal, purpose)?;
+            let (is_blocked, is_owner) = self.owners_of(message, &page, row, purpose)?;
             Ok((message.participant, self.covers(purpose), is_blocked, is_owner))
         };
         let facts = page.messages.iter().map(facts).collect::<ApiResult<Vec<_>>>()?;
@@ -194,13 +195,12 @@ impl Export {
         &self,
         message: &MessageRow,
         page: &data::Page,
-        principal: Kid,
+        conversation: &ConversationRow,
         purpose: &str,
     ) -> ApiResult<(bool, bool)> {
-        let author = page
-            .participants
-            .get(&message.participant)
-            .filter(|it| it.kid != principal);
+        let author = page.participants.get(&message.participant);
+        let staff = author.and_then(|it| Authorship::of(message, it).annotating_staff(conversation.profile));
+        let author = author.filter(|it| it.kid != conversation.principal);
         let mut is_blocked = false;
         let mut is_owner = !message.sections.is_empty();
         for set in message
@@ -208,7 +208,7 @@ impl Export {
             .iter()
             .filter_map(|it| page.key_sets.get(&it.key_set))
         {
-            is_blocked |= self.is_blocked_by_another(&set.refs, purpose)?;
+            is_blocked |= self.is_blocked_by_another(&set.refs, purpose, staff)?;
             is_owner &= author.is_some_and(|it| set.refs.contains(it.kid));
         }
         Ok((is_blocked, is_owner))
@@ -226,13 +226,14 @@ impl Export {
     }
 
     /// Returns whether another owner of content is restricted, or has ended the purpose for which it was
-    /// stored.
-    fn is_blocked_by_another(&self, refs: &KeyRefs, purpose: &str) -> ApiResult<bool> {
+    /// stored. The annotation of `staff` does not end with their purposes.
+    fn is_blocked_by_another(&self, refs: &KeyRefs, purpose: &str, staff: Option<Kid>) -> ApiResult<bool> {
         let rules = self.rights.gate.rules(self.subject.tenant)?;
         for other in refs.owners().filter(|key| !self.own.contains(&key.kid)) {
             let cached = self.rights.gate.status(&rules, other.kid)?;
             let status = cached.as_ref().map(|cached| &cached.status);
-            if permit::is_restricted(status) || permit::is_obsolete(status, purpose, refs) {
+            let has_ended = staff != Some(other.kid) && permit::is_obsolete(status, purpose, refs);
+            if permit::is_restricted(status) || has_ended {
                 return Ok(true);
             }
         }
