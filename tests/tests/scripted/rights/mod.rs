@@ -4,6 +4,7 @@ mod answering;
 mod attributes;
 mod cancellation;
 mod consent;
+mod corrections;
 mod deferral;
 mod ending;
 mod erasure;

@@ -167,8 +167,8 @@ impl Export {
                         Author {
                             row: author,
                             is_owner,
+                            is_blocked,
                         },
-                        is_blocked,
                         &mut message,
                     )
                     .await?
@@ -267,7 +267,6 @@ impl Export {
         &mut self,
         scope: &Scope<'_>,
         author: Author<'_>,
-        is_blocked: bool,
         message: &mut MessageView,
     ) -> ApiResult<bool> {
         let mut is_exported = message.parts.is_empty() && scope.share(author, &[]) != Share::Unrelated;
@@ -284,12 +283,11 @@ impl Export {
                         .any(|kid| scope.own.contains(kid)),
                 );
             }
-            if is_blocked && (author.is_owner || !about.is_empty()) && !scope.own.contains(&author.row.kid) {
-                // The part is also the data of the person who blocks it.
-                about.push(false);
-            }
             let share = scope.share(author, &about);
             is_exported |= share != Share::Unrelated;
+            // The references of other people are the platform's words, and not the author's.
+            let mut is_own = about.into_iter();
+            part.about.retain(|_| is_own.next() == Some(true));
             if share != Share::Content && matches!(part.content, MaybeErased::Ok(_)) {
                 self.summary.omitted_parts += u64::from(share == Share::Omitted);
                 *part = PartView::missing(true);

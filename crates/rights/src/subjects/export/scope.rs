@@ -22,6 +22,8 @@ pub(super) struct Author<'a> {
     pub(super) row: &'a ParticipantRow,
     /// Whether all of the message is encrypted under their key, other than as the conversation's principal.
     pub(super) is_owner: bool,
+    /// Whether another owner of the message is restricted, or has ended its purpose.
+    pub(super) is_blocked: bool,
 }
 
 /// The person's place in one conversation.
@@ -51,6 +53,7 @@ impl Scope<'_> {
         Author {
             row: author,
             is_owner,
+            is_blocked,
         }: Author<'_>,
         about: &[bool],
     ) -> Share {
@@ -63,8 +66,12 @@ impl Scope<'_> {
             false => is_provided || is_named || self.is_whole,
         };
         let is_of_another_visitor = writes_for_self && !is_author && !is_named;
+        let is_of_blocking_person = is_blocked && !is_author && (is_owner || !about.is_empty());
+        // Art. 15(4) protects nobody from what the requester wrote.
+        let is_own_words = is_provided && !is_blocked;
+        let is_of_third_person = is_of_blocking_person || (about.contains(&false) && !is_own_words);
         match concerns_person {
-            true if about.contains(&false) || is_of_another_visitor => Share::Omitted,
+            true if is_of_third_person || is_of_another_visitor => Share::Omitted,
             true => Share::Content,
             false if is_author && !self.is_portable => Share::Metadata,
             false => Share::Unrelated,
@@ -90,12 +97,21 @@ mod tests {
         };
         let sealed = Vec::new();
         let row = &ParticipantRow { kid, kind, sealed };
-        scope.share(Author { row, is_owner: false }, about)
+        scope.share(
+            Author {
+                row,
+                is_owner: false,
+                is_blocked: false,
+            },
+            about,
+        )
     }
 
     #[test]
     fn an_own_conversation_has_the_replies_but_no_third_person() {
         assert_eq!(share(true, false, OWN, Visitor, &[]), Share::Content);
+        assert_eq!(share(true, false, OWN, Visitor, &[false]), Share::Content);
+        assert_eq!(share(true, true, OWN, Visitor, &[false]), Share::Content);
         assert_eq!(share(true, false, OTHER, Agent, &[]), Share::Content);
         assert_eq!(share(true, false, OTHER, Agent, &[false]), Share::Omitted);
         assert_eq!(share(true, false, OTHER, Visitor, &[]), Share::Omitted);
