@@ -181,7 +181,11 @@ impl RightsService {
         let mut attributes = all_minimised(purpose, given)?;
         let bytes = attributes.iter().map(|attribute| attribute.value.len()).sum();
         if bytes > 0 {
-            self.gate.admit(subject.tenant, Growth::Anywhere(bytes))?;
+            let admitted = self.gate.admit(subject.tenant, Growth::Anywhere(bytes));
+            // Replacing a wrong value serves Art. 16, as a rectification does.
+            if admitted.is_err() && !Box::pin(self.are_stored(&subject, &purpose.name, &attributes)).await? {
+                admitted?;
+            }
             self.gate.ensure_key(&mut subject).await?;
         }
         let keys = self.attribute_keys(&subject, purpose).await?;
@@ -249,6 +253,27 @@ impl RightsService {
         attributes.iter_mut().for_each(|attribute| attribute.time = time);
         attributes.retain(|attribute| !attribute.value.is_empty());
         Ok(attributes)
+    }
+
+    /// Whether each attribute that has a value replaces a stored one.
+    async fn are_stored(
+        &self,
+        subject: &Subject,
+        purpose: &str,
+        attributes: &[Attribute],
+    ) -> ApiResult<bool> {
+        if subject.current_key().is_none() {
+            return Ok(false);
+        }
+        let records = self.context.records();
+        let prefix = subject.record(Collection::Attribute, attribute_id(purpose, ""))?;
+        records.barriers(&prefix).await?;
+        let rows = records.fetch_rows(&prefix, None, limits::PAGE_MAX).await?;
+        let is_stored = |it: &Attribute| {
+            rows.iter()
+                .any(|(name, _)| name.id == attribute_id(purpose, &it.name))
+        };
+        Ok(attributes.iter().all(|it| it.value.is_empty() || is_stored(it)))
     }
 
     /// Returns the keys of a new attribute, other than the person's own.

@@ -123,7 +123,10 @@ impl ChatService {
             if given.author.is_some() {
                 self.gate.check_purpose(&cached, purpose)?;
             }
-            let target = self.edit_target(&cached.id, message).await?;
+            let mut target = self.edit_target(&cached.id, message).await?;
+            if given.author.is_none() {
+                self.ignore_erased_sections(&mut target)?;
+            }
             let tenant = self.context.known_tenant(tenant_id).await?;
             let keys = self.cipher.keys_of_conversation(&cached.id).await?;
             let id = request_id(&keys, given.request_id.as_deref())?;

@@ -117,6 +117,21 @@ impl ChatService {
         })
     }
 
+    /// Lets a rectification replace what is left of a message, because that may be wrong too. If nothing is left, there
+    /// is nothing to correct.
+    pub(super) fn ignore_erased_sections(&self, target: &mut EditTarget) -> ApiResult<()> {
+        let mut readable = Vec::new();
+        for (day, refs) in &target.keys {
+            if self.context.keys.content_key(refs)?.is_some() {
+                readable.push((*day, refs.clone()));
+            }
+        }
+        if !readable.is_empty() {
+            target.keys = readable;
+        }
+        Ok(())
+    }
+
     /// Returns whether all keys of a message's content are still usable.
     pub(super) fn is_fully_readable(&self, edit_target: &EditTarget) -> ApiResult<bool> {
         for (_, refs) in &edit_target.keys {
