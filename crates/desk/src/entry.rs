@@ -262,9 +262,6 @@ impl DeskService {
             page.retain(left, |row| !row.is_annotation());
             left -= page.messages.len();
             let page = self.gate.permit_page(read, page)?;
-            if entry.preview.is_none() && !page.messages.is_empty() {
-                self.ledger.note_page(visit, read.conversation(), &page)?;
-            }
             let authors: Vec<u32> = page.messages.iter().map(|(_, row)| row.participant).collect();
             for (message, author) in self.cipher.decrypt_page(id, &page)?.into_iter().zip(authors) {
                 if !is_substantial(&message) {
@@ -277,6 +274,10 @@ impl DeskService {
                 is_counting &= !is_answer && message.seq > marker;
                 entry.unread +=
                     u32::from(is_counting && (viewer.is_some() || kind == ParticipantKind::Visitor));
+                if entry.preview.is_none() {
+                    self.ledger
+                        .note_message(visit, read.conversation(), &page, message.seq)?;
+                }
                 entry.preview.get_or_insert_with(|| Preview {
                     text: texts(&message)
                         .next()

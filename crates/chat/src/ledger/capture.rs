@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{ParticipantKind, Profile};
-use eunoe_types::{Kid, Role, TenantId};
+use eunoe_types::{Kid, Role, Seq, TenantId};
 
 use super::AccessLedger;
 use super::buffer::{HOUR_MS, Key, Object, ReaderId, Visit};
@@ -143,6 +143,37 @@ impl AccessLedger {
         page: &EncryptedPage,
     ) -> ApiResult<()> {
         self.note_content(visit, cached, served_keys(page))
+    }
+
+    /// Like [`note_page`](Self::note_page), for a call that returns only one message of the page.
+    pub fn note_message(
+        &self,
+        visit: Option<&Arc<Visit>>,
+        cached: &CachedConversation,
+        page: &EncryptedPage,
+        seq: Seq,
+    ) -> ApiResult<()> {
+        let mut keys = Vec::new();
+        for (_, row) in page
+            .messages
+            .iter()
+            .filter(|(own, _)| visit.is_some() && *own == seq)
+        {
+            let served = row
+                .sections
+                .iter()
+                .filter(|it| !page.withheld.contains(&SectionKind::of(row, it)));
+            let sets = served.filter_map(|section| page.key_sets.get(&section.key_set));
+            keys.extend(sets.flat_map(|set| set.refs.owners()).map(|key| key.kid));
+            let author = page.participants.get(&row.participant);
+            let is_named = !page.concealed.contains(&row.participant);
+            keys.extend(
+                author
+                    .filter(|it| is_named && it.kind == ParticipantKind::Visitor)
+                    .map(|it| it.kid),
+            );
+        }
+        self.note_content(visit, cached, keys.into_iter())
     }
 
     /// Like [`note_page`](Self::note_page), for a batch of a subscription.

@@ -139,3 +139,28 @@ fn heads_have_no_content_and_omit_what_may_not_be_read() {
         assert_eq!(refused.unwrap().err().unwrap().reason, "ROLE");
     });
 }
+
+#[test]
+fn the_ledger_records_only_the_people_of_the_preview() {
+    run(async |cluster| {
+        let shop = &Tenant::with_policy(cluster, "previewed").await;
+        shop.run("conversation create --ref t --visitor anna --agent ida")
+            .await;
+        for (seq, person) in [(1, "wife"), (2, "son")] {
+            shop.append("t", "support", "ill").await;
+            shop.run(&format!("edit --ref t --seq {seq} --text ill --about {person}"))
+                .await;
+        }
+        let reads = async |person: &str| {
+            let entries = shop.lines(&format!("subject accesses {person}")).await;
+            let conversations = entries.iter().filter(|it| it["kind"] == "CONVERSATION");
+            conversations.map(|it| it["reads"].as_u64().unwrap()).sum::<u64>()
+        };
+        let before = [reads("wife").await, reads("son").await];
+        shop.run("inbox").await;
+        assert_eq!(
+            [reads("wife").await, reads("son").await],
+            [before[0], before[1] + 1]
+        );
+    });
+}
