@@ -165,16 +165,20 @@ pub(super) async fn resolve(
     Ok((conversation.id, input::participant(kind, author)))
 }
 
+/// Returns the default author. One who is withheld is not skipped, because the message would then be stored in another
+/// person's name.
 fn first_of_kind(conversation: &Conversation, kind: ParticipantKind) -> Result<String, Failure> {
     let mut participants = conversation.assignee.iter().chain(&conversation.participants);
-    participants
-        .find(|participant| participant.kind() == kind && !participant.subject.is_empty())
-        .map(|participant| participant.subject.clone())
-        .ok_or_else(|| {
-            Failure::usage(
-                "the conversation has no participant with that role: specify the author with --author",
-            )
-        })
+    let is_withheld = |participant: &Participant| participant.state() == ContentState::Withheld;
+    match participants.find(|it| it.kind() == kind && (is_withheld(it) || !it.subject.is_empty())) {
+        Some(participant) if is_withheld(participant) => Err(Failure::usage(
+            "the default author's data is withheld, for example by a restriction: specify the author with --author",
+        )),
+        Some(participant) => Ok(participant.subject.clone()),
+        None => Err(Failure::usage(
+            "the conversation has no participant with that role: specify the author with --author",
+        )),
+    }
 }
 
 #[cfg(test)]
@@ -210,5 +214,26 @@ mod tests {
             first_of_kind(&assigned, ParticipantKind::Visitor).unwrap(),
             "visitor/1"
         );
+    }
+
+    #[test]
+    fn a_withheld_author_is_not_replaced_by_another() {
+        let withheld = Participant {
+            state: ContentState::Withheld.into(),
+            ..input::participant(ParticipantKind::Agent, "")
+        };
+        let other = input::participant(ParticipantKind::Agent, "agent/2");
+        for (assignee, participants) in [
+            (Some(withheld.clone()), vec![other.clone(), withheld.clone()]),
+            (None, vec![withheld, other]),
+        ] {
+            let conversation = Conversation {
+                assignee,
+                participants,
+                ..Default::default()
+            };
+            let error = first_of_kind(&conversation, ParticipantKind::Agent).unwrap_err();
+            assert_eq!(error.exit_code(), 2);
+        }
     }
 }
