@@ -26,6 +26,28 @@ pub mod erasure {
 pub mod policy {
     tonic::include_proto!("eunoe.policy.v1");
 
+    impl Controller {
+        /// Returns the names of the fields that still have an example from the file of `eunoe policy init`.
+        pub fn placeholders(&self) -> Vec<&'static str> {
+            const EXAMPLES: [&str; 4] = [
+                "your company",
+                "@example.com",
+                "1 example street",
+                "your supervisory authority",
+            ];
+            let fields = [
+                ("name", &self.name),
+                ("contact", &self.contact),
+                ("address", &self.address),
+                ("dpo", &self.dpo),
+                ("authority", &self.authority),
+            ];
+            let is_example = |value: &str| EXAMPLES.iter().any(|it| value.to_lowercase().contains(it));
+            let examples = fields.into_iter().filter(|(_, value)| is_example(value));
+            examples.map(|(name, _)| name).collect()
+        }
+    }
+
     impl Purpose {
         /// Whether a person has a right to object to it: GDPR Art. 21(1) and (2). An objection to a purpose that is
         /// based on consent withdraws that.

@@ -111,3 +111,41 @@ fn a_notice_has_the_actual_countries_and_periods() {
         );
     });
 }
+
+#[test]
+fn applying_the_template_names_what_it_removes_and_its_placeholders() {
+    run(async |cluster| {
+        let shop = Tenant::with_policy(cluster, "template").await;
+        let template = shop.run("policy init").await["toml"].as_str().unwrap().to_owned();
+        // A user may uncomment the optional examples too.
+        let mut uncommented = template.clone();
+        for key in ["address", "dpo", "authority"] {
+            uncommented = uncommented.replace(&format!("# {key} = "), &format!("{key} = "));
+        }
+        let file = shop.write("new.toml", &uncommented);
+        let output = shop.output(&format!("policy apply {file}")).await;
+        let warnings = String::from_utf8(output.stderr).unwrap();
+        assert!(
+            warnings.contains("name, contact, address, dpo, authority"),
+            "{warnings}"
+        );
+        let applied: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+        let removed = applied["removed"].as_array().unwrap().iter();
+        assert_eq!(
+            Vec::from_iter(removed.map(|it| it["key"].as_str().unwrap())),
+            [
+                "purpose.support.attributes.ip",
+                "purpose.support.recipients.workshop",
+                "purpose.marketing",
+                "purpose.accounts",
+                "purpose.tracking",
+                "purpose.fraud",
+                "purpose.claims",
+                "notice.site",
+                "recipient.workshop",
+            ]
+        );
+        let findings = shop.output("doctor --gdpr").await;
+        assert!(String::from_utf8_lossy(&findings.stdout).contains("name is a placeholder"));
+    });
+}

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use eunoe_chat::ledger::flush::RETENTION_CLASS;
 use eunoe_chat::wire::stored_time;
 use eunoe_proto::accountability::{BreachRisk, DocumentKind as Kind, Finding, Severity, TransferBasis};
-use eunoe_proto::policy::{Expiry, Purpose};
+use eunoe_proto::policy::{Controller, Expiry, Purpose};
 use eunoe_types::TimeMs;
 
 use super::finding::Check;
@@ -110,6 +110,14 @@ fn policy(state: &TenantState) -> Vec<Finding> {
         check.warn(
             "The controller has no postal address.",
             &format!("Set `address` {EDIT_POLICY}"),
+        );
+    }
+    for key in state.policy.controller.iter().flat_map(Controller::placeholders) {
+        check.warn(
+            format!(
+                "The controller's {key} is a placeholder, which people see in notices, exports and letters."
+            ),
+            &format!("Set `{key}` {EDIT_POLICY}"),
         );
     }
     if let Some(names) = purposes(state, |it| it.subject_categories.is_empty()) {

@@ -2,6 +2,7 @@
 
 pub(crate) mod file;
 mod init;
+mod removals;
 mod restore;
 #[cfg(test)]
 mod round_trip_test;
@@ -26,6 +27,8 @@ use eunoe_types::{Role, text_file};
 use eunoe_views::page::wording::counted;
 use eunoe_views::policy as show;
 use serde_json::json;
+
+use self::removals::Removal;
 
 /// A policy has at most 256 KiB. Comments, escapes and UTF-16 make its file larger.
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
@@ -124,16 +127,52 @@ async fn apply(
     let put = client.put_processing_policy(request).await;
     let put = put.map_err(|error| rejection(path, &text, error))?;
     let policy = put.policy.unwrap_or_default();
+    let placeholders = policy
+        .controller
+        .as_ref()
+        .map(|it| it.placeholders())
+        .unwrap_or_default();
+    if !placeholders.is_empty() {
+        let warning = format!(
+            "[controller] still has placeholders, which people see in notices, exports and letters; replace: {}",
+            placeholders.join(", ")
+        );
+        output::warn(global.output, &warning);
+    }
+    let removed = match put.changed {
+        true => removed_by(&client, global, &policy).await,
+        false => Vec::new(),
+    };
     let mut json = show::summary_json(&policy);
+    json.insert("removed".to_owned(), removed.iter().map(Removal::json).collect());
     json.insert("changed".to_owned(), put.changed.into());
     json.insert("paused_consents".to_owned(), put.paused_consents.into());
     output::result(global.output, &json.into(), || {
         let unchanged = if put.changed { "" } else { "  (unchanged)" };
         let summary = format!("{}{unchanged}", show::summary_text(&policy));
-        [vec![summary], consequences(&policy, put.paused_consents)]
+        let removed = removed.iter().map(|it| output::printable(&it.text())).collect();
+        [vec![summary], removed, consequences(&policy, put.paused_consents)]
             .concat()
             .join("\n")
     })
+}
+
+/// Returns what a version has removed. It is stored already, so a failed lookup must not fail the command.
+async fn removed_by(client: &Client, global: &Global, policy: &ProcessingPolicy) -> Vec<Removal> {
+    let previous = policy.version.saturating_sub(1);
+    if previous == 0 {
+        return Vec::new();
+    }
+    match get(client, previous).await {
+        Ok(stored) => removals::between(&stored.policy.unwrap_or_default(), policy),
+        Err(_) => {
+            let warning = format!(
+                "cannot list what this version removes; compare it with `eunoe policy show --version {previous}`"
+            );
+            output::warn(global.output, &warning);
+            Vec::new()
+        }
+    }
 }
 
 /// Returns what a DPO must know after applying a policy.
