@@ -10,7 +10,7 @@ use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::page_token::{decode_token, encode_token};
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::{Reach, Waiting};
-use eunoe_chat::wire::{bounded, page_size};
+use eunoe_chat::wire::{bounded, page_size, stored_time};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
 use eunoe_core::record::{Collection, RecordName};
@@ -319,6 +319,9 @@ impl RightsService {
         decision: &PurposeDecision,
         urgent: bool,
     ) -> ApiResult<Cleanup> {
+        if decision.state() != PurposeState::Completed {
+            family.note_repeated_end(&decision.purpose, stored_time(self.context.now()));
+        }
         family.decide(decision);
         self.commit(&family, urgent).await?;
         self.store_evidence(subject, decision)

@@ -189,6 +189,19 @@ impl Family {
         }
     }
 
+    /// Notes that a person has ended a purpose again, so that no link takes an earlier consent for their last word.
+    pub(super) fn note_repeated_end(&mut self, purpose: &str, time: TimeMs) {
+        // A link compares only the decision of a visitor who is not linked yet.
+        let unlinked = self
+            .statuses()
+            .filter(|it| it.person.is_empty() && it.visitors.is_empty());
+        for entry in unlinked.flat_map(|status| &mut status.purposes) {
+            if purpose_of(entry) == purpose && permit::ends(permit::state(entry)) {
+                entry.repeated_ms = entry.repeated_ms.max(time.0);
+            }
+        }
+    }
+
     /// Gives every member the open objections and reviews of all others. A status has one slot for each, so a case would
     /// otherwise stop blocking when the key that has it is erased.
     pub(super) fn share_open_cases(&mut self) {

@@ -6,7 +6,7 @@ use eunoe_chat::gate::permit::{self, is_based_on_consent};
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::{retry_conflicts, unchanged};
 use eunoe_chat::storage::reach::{self, Reach};
-use eunoe_chat::wire::id16;
+use eunoe_chat::wire::{id16, stored_time};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::record::RecordWrite;
 use eunoe_core::{Capability, control};
@@ -286,6 +286,7 @@ impl RightsService {
             }
             family.batch.writes = self.cases.naming_writes(tenant, id).await?;
         }
+        family.note_repeated_end(&decision.purpose, stored_time(decision.time));
         if family
             .decisions(&decision.purpose)
             .all(|it| strictness(it) < strictness(&decision))

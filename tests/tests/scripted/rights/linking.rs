@@ -96,3 +96,22 @@ fn a_visitor_exports_nothing_of_the_person() {
         }
     });
 }
+
+#[test]
+fn a_persons_consent_outlasts_only_an_earlier_withdrawal_of_their_visitor() {
+    run(async |cluster| {
+        for (name, withdraws_again, offer) in [("earlier", false, "offer"), ("repeated", true, "-")] {
+            let tenant = Tenant::with_policy(cluster, name).await;
+            let guest = tenant.marketing_chat("guest").await;
+            let withdraw = "consent withdraw guest --purpose marketing";
+            tenant.run(withdraw).await;
+            let anna = tenant.marketing_chat("anna").await;
+            if withdraws_again {
+                tenant.run(withdraw).await;
+            }
+            tenant.run("subject link guest anna").await;
+            tenant.assert_texts(&anna, &["help", offer]).await;
+            tenant.assert_texts(&guest, &["help", "-"]).await;
+        }
+    });
+}

@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control::{ErasureRow, ErasureState};
+use eunoe_proto::rights::PurposeState;
 use eunoe_types::{ErrorCode, TenantId, TimeMs, limits};
 use tokio_util::sync::CancellationToken;
 
 use super::calls::{Calls, reference};
 use super::compare::Recipient;
 use super::erasures::{Erasure, Stage};
-use super::expected::Model;
+use super::expected::{Model, State};
 use super::ops::{By, Chat, Op, Outcome, PEOPLE, Purpose, Step, Wait, Who};
 use crate::history::Node;
 use crate::world::calls::boxed;
@@ -218,6 +219,9 @@ impl Sequence {
             self.compare_steps(who, &id).await?;
             self.model.request_erasure(by, who, wait, &id, is_deferred)?;
         }
+        if let Op::Link { visitor, person } = op {
+            self.follow_later_consent(visitor, person).await?;
+        }
         self.model.apply((by, op), &id);
         if let Op::Hold(_) = op {
             self.follow_conversions().await?;
@@ -230,6 +234,29 @@ impl Sequence {
         let id = id.to_owned();
         self.call(move |calls| async move { calls.erasure(&id).await })
             .await
+    }
+
+    /// Learns whether a link has kept a person's consent against their visitor's withdrawal. That depends on their order,
+    /// which the model does not describe.
+    async fn follow_later_consent(&mut self, visitor: Who, person: Who) -> Result<(), Violation> {
+        let has = |who, state| {
+            let id = self.model.current(who);
+            id.filter(|id| self.model.state(*id, Purpose::Offers) == state)
+        };
+        let (Some(joining), Some(_)) = (has(visitor, State::Refused), has(person, State::Consented)) else {
+            return Ok(());
+        };
+        let listed = self
+            .call(move |calls| async move { calls.consents(person).await })
+            .await?;
+        if listed
+            .decisions
+            .iter()
+            .any(|it| it.state() == PurposeState::Consented)
+        {
+            self.model.change(joining, Purpose::Offers, State::Consented);
+        }
+        Ok(())
     }
 
     /// Learns which waiting erasures a new hold has deferred. None may be dropped.
