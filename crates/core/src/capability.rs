@@ -176,6 +176,8 @@ capabilities! {
         LeaderChoice,
         /// A conversation can be marked as having lost its reference.
         FormerReferences,
+        /// A job can be stored while its tenant is fenced.
+        JobsUnderFence,
     }
 }
 

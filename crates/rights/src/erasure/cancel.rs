@@ -81,6 +81,10 @@ impl ErasureService {
                         .finish_reinstatement(view.row.tenant, &people)
                         .await
                         .map_err(ApiError::after_the_effect)?;
+                    if view.row.target == view.row.tenant {
+                        let started = Box::pin(self.rights.start_erasures_of(view.row.tenant));
+                        started.await.map_err(ApiError::after_the_effect)?;
+                    }
                     return Ok(view);
                 }
                 // The new tenant may have this tenant's name, so look it up again.

@@ -243,6 +243,9 @@ impl ErasureService {
     async fn start_or_join(&self, order: &Order<'_>, person: &RequesterIdentity) -> ApiResult<Started> {
         let request = &order.request;
         for _ in 0..JOIN_ATTEMPTS {
+            if let Some(id) = Box::pin(self.rights.join_tenant_erasure(order)).await? {
+                return Ok(Ok((Reply::Erasure { id, created: false }, None)));
+            }
             let started = Box::pin(self.rights.start_erasure(order)).await?;
             let Ok((Reply::Erasure { id, created: false }, _)) = started else {
                 return Ok(started);
@@ -252,11 +255,12 @@ impl ErasureService {
             }
             // This node may not have applied the other request yet.
             self.context.keys.barrier().await?;
-            if let Some(row) = self
-                .context
-                .erasure_row(&id)?
-                .filter(|row| row.target != row.tenant)
-            {
+            let other = self.context.erasure_row(&id)?;
+            if order.cause == Cause::Request && other.as_ref().is_some_and(|row| row.target == row.tenant) {
+                // The tenant was fenced meanwhile.
+                continue;
+            }
+            if let Some(row) = other.filter(|row| row.target != row.tenant) {
                 let is_whole = row.target == request.target || request.same_name_keys.contains(&row.target);
                 let is_repeated = is_whole && self.requester(row.target, &id, person)? == Some(row.requester);
                 // A request for a part must not end the hold of the whole.

@@ -79,7 +79,8 @@ impl Notifier {
         let tenant = request.tenant;
         let id = request.id;
         let recipients = self.audience(&*self.gate.rules(tenant)?, &[people, &[request.target]].concat())?;
-        if recipients.is_empty() || request.target == tenant {
+        // A tenant's outboxes end with it.
+        if recipients.is_empty() || request.target == tenant || !self.context.groups.is_in_use(tenant)? {
             return Ok(());
         }
         self.context.keys.barrier().await?;

@@ -32,7 +32,7 @@ type Page = (Vec<(Job, RequestErasure)>, Option<RecordName>);
 
 /// Combines an order with the erasure that a job already has, by the rule for fenced ones: it is no later than either
 /// asked for, and a second requester makes it final. A person becomes the requester of their own, so that they see it.
-fn merge<'a>(job: &Job, order: &Order<'a>) -> Result<Order<'a>, Fault> {
+pub(super) fn merge<'a>(job: &Job, order: &Order<'a>) -> Result<Order<'a>, Fault> {
     let mut merged = order.clone();
     let new = &order.request;
     if let Some(old) = deferred_request(job)? {
@@ -343,7 +343,7 @@ impl RightsService {
     }
 
     /// Reads a page of jobs, and returns the erasures whose targets are still in use.
-    fn deferred_page(&self, tenant: Kid, after: Option<&RecordName>) -> ApiResult<Page> {
+    pub(super) fn deferred_page(&self, tenant: Kid, after: Option<&RecordName>) -> ApiResult<Page> {
         let prefix = RecordName::new(Collection::Job, tenant, []);
         let (jobs, last) = self.context.records().page::<Job>(&prefix, after, PAGE)?;
         let last = last.filter(|_| jobs.len() == PAGE);

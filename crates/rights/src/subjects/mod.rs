@@ -13,6 +13,7 @@ mod evidence;
 mod expiry;
 pub mod export;
 pub(crate) mod family;
+mod fenced_tenant;
 pub(crate) mod holds;
 pub(crate) mod inventory;
 pub(crate) mod jobs;

@@ -133,3 +133,32 @@ fn an_export_counts_the_waiting_erasure_of_a_linked_visitor() {
         assert_eq!(waiting("after").await, 0);
     });
 }
+
+#[test]
+fn a_request_survives_the_cancellation_of_its_tenants_erasure() {
+    run(async |cluster| {
+        let shop = Tenant::with_policy(cluster, "cancel-tenant").await;
+        let anna = shop.chat("anna").await;
+        let bert = shop.chat("bert").await;
+        let cleo = shop.chat("cleo").await;
+        let mut erasure = Value::Null;
+        for officer in ["eva", "max"] {
+            let token = shop.token("dpo", officer).await;
+            erasure = shop
+                .run(&format!("tenant erase --request-id all --hold 86400 {token}"))
+                .await;
+        }
+        for line in [
+            "subject erase anna".to_owned(),
+            format!("conversation erase {bert}"),
+        ] {
+            assert_eq!(shop.run(&line).await["request"], erasure["request"]);
+        }
+        let token = shop.token("dpo", "eva").await;
+        shop.run(&format!("erasure cancel {} {token}", string(&erasure, "request")))
+            .await;
+        shop.assert_texts(&anna, &["ERASED"]).await;
+        shop.assert_texts(&bert, &["ERASED"]).await;
+        shop.assert_texts(&cleo, &["help"]).await;
+    });
+}

@@ -20,7 +20,7 @@ pub(in crate::control) fn apply(
         return Ok(Err(Rejection::WrongVersion));
     }
     if !is_in_use(txn, command.tenant)? {
-        return Ok(Err(Rejection::KeyErased));
+        return records::write_under_fence(txn, at, command);
     }
     match &command.action {
         RightsAction::Write(batch) => records::write(txn, at, command, batch),

@@ -5,16 +5,17 @@ use eunoe_types::{Fault, Kid, LogPosition};
 use super::holds;
 use crate::control::erasure::lookup::is_in_use;
 use crate::control::erasure::row::child_key;
-use crate::control::query::epoch;
+use crate::control::query::{epoch, key_state};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::rights::adoption::{ADOPTED, ADOPTERS_MAX, adopter_key, adopters};
-use crate::control::rights::command::{RightsCommand, WriteRecords};
+use crate::control::rights::command::{RightsAction, RightsCommand, WriteRecords};
 use crate::control::rights::hold::is_pinned;
 use crate::control::rights::tenant::{RightsRow, incarnation, rights};
 use crate::control::rights::{changes, logged};
+use crate::control::row::KeyState;
 use crate::record::apply::{self, Verdict};
-use crate::record::{RecordWrite, Written};
-use crate::{Txn, table};
+use crate::record::{Collection, RecordWrite, Written};
+use crate::{Capability, Txn, table};
 
 pub(super) fn write(
     txn: &mut Txn<'_>,
@@ -35,13 +36,56 @@ pub(super) fn write(
     Ok(Ok(Reply::Done))
 }
 
+/// Applies a command of a tenant that is not in use. While its erasure may be cancelled, it takes the jobs that must
+/// follow a cancellation, and nothing else.
+pub(super) fn write_under_fence(
+    txn: &mut Txn<'_>,
+    at: LogPosition,
+    command: &RightsCommand,
+) -> Result<Answer, Fault> {
+    let RightsAction::Write(batch) = &command.action else {
+        return Ok(Err(Rejection::KeyErased));
+    };
+    let tenant = key_state(txn, &command.tenant)?;
+    let is_allowed = tenant.is_some_and(|key| matches!(key.state, KeyState::Fenced { .. }))
+        && Capability::JobsUnderFence.is_enabled(txn)?
+        && !batch.writes.is_empty()
+        && batch.adoptions.is_empty()
+        && batch.logged.is_empty()
+        && batch
+            .writes
+            .iter()
+            .all(|write| write.name.collection == Collection::Job);
+    if !is_allowed {
+        return Ok(Err(Rejection::KeyErased));
+    }
+    let verdict = apply::check(txn, &batch.writes, |kid| Ok(*kid == command.tenant))?;
+    if let Some(answer) = write_checked(txn, at, &batch.writes, verdict)? {
+        return Ok(answer);
+    }
+    if batch.is_binding {
+        note_binding(txn, command)?;
+    }
+    Ok(Ok(Reply::Done))
+}
+
 /// Writes records. If it changes nothing, returns the command's answer.
 pub(super) fn write_all(
     txn: &mut Txn<'_>,
     at: LogPosition,
     writes: &[RecordWrite],
 ) -> Result<Option<Answer>, Fault> {
-    let absent = match apply::check(txn, writes, |kid| is_in_use(txn, *kid))? {
+    let verdict = apply::check(txn, writes, |kid| is_in_use(txn, *kid))?;
+    write_checked(txn, at, writes, verdict)
+}
+
+fn write_checked(
+    txn: &mut Txn<'_>,
+    at: LogPosition,
+    writes: &[RecordWrite],
+    verdict: Verdict,
+) -> Result<Option<Answer>, Fault> {
+    let absent = match verdict {
         Verdict::Valid(absent) => absent,
         Verdict::Applied => return Ok(Some(Ok(Reply::Done))),
         Verdict::Conflict => return Ok(Some(Err(Rejection::RecordConflict))),

@@ -4,6 +4,8 @@
 //! A read passes no barrier. Those of the control group are synchronous, and the `fetch` methods read either kind of
 //! group. Pass the barriers before returning anything to a caller.
 
+mod fenced;
+
 use std::time::Duration;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
@@ -13,9 +15,7 @@ use eunoe_cluster::groups::{DataGroup, Groups, SubmitError, wait_changed};
 use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, RightsAction, RightsCommand, WriteRecords};
 use eunoe_core::data::{self, Operation, RecordOf, RecordsUnder};
-use eunoe_core::record::{
-    self, Collection, Expected, RecordName, RecordWrite, Sealed, StoredRecord, Written,
-};
+use eunoe_core::record::{self, Expected, RecordName, RecordWrite, Sealed, StoredRecord, Written};
 use eunoe_crypto::{ContentKey, Entropy as _, KeyRefs, RecordAad, open, seal};
 use eunoe_types::{ConversationId, ErrorCode, Fault, GroupId, Kid, Retry, limits};
 use prost::Message;
@@ -274,24 +274,6 @@ impl<'a> Records<'a> {
         self.decrypt(RecordName::clone(name), stored)
     }
 
-    /// Returns whether a person's status has a restriction, even if their key is fenced. That erasure may be cancelled,
-    /// so the restriction still keeps their data. Nothing else of the status leaves this function.
-    pub fn has_restriction_despite_fence(self, person: Kid) -> ApiResult<bool> {
-        let name = RecordName::new(Collection::Status, person, []);
-        let Some(stored) = self
-            .groups
-            .control()
-            .with_view(|view| record::get(view, &name))??
-        else {
-            return Ok(false);
-        };
-        let Some(key) = self.keys.content_key_despite_fence(&stored.sealed.refs)? else {
-            return Ok(false);
-        };
-        let status = self.decrypt_with::<eunoe_proto::record::Status>(&key, name, stored)?;
-        Ok(status.value.restriction.is_some())
-    }
-
     fn decrypt<T: Message + Default>(
         self,
         name: RecordName,
@@ -339,18 +321,28 @@ impl<'a> Records<'a> {
         for kid in keys.iter().filter(|kid| **kid != name.owner).chain([&name.owner]) {
             refs.push(self.keys.key(*kid)?.ok_or_else(ApiError::erased)?.newest());
         }
-        let failed = || ApiError::internal("failed to encrypt a record");
-        let refs = KeyRefs::new(refs).map_err(|_| failed())?;
+        let refs = KeyRefs::new(refs).map_err(|_| not_encrypted())?;
         let key = self.keys.content_key(&refs)?.ok_or_else(ApiError::erased)?;
+        self.encrypt_with(&key, refs, name, expected, value)
+    }
+
+    fn encrypt_with(
+        self,
+        key: &ContentKey,
+        refs: KeyRefs,
+        name: RecordName,
+        expected: Expected,
+        value: &impl Message,
+    ) -> ApiResult<RecordWrite> {
         let mut version = [0; 8];
-        SystemEntropy.fill(&mut version).map_err(|_| failed())?;
+        SystemEntropy.fill(&mut version).map_err(|_| not_encrypted())?;
         let aad = RecordAad {
             realm: self.keys.unsealed()?.realm(),
             name: &name.key(),
             version: u64::from_be_bytes(version),
         };
         let content = Zeroizing::new(value.encode_to_vec());
-        let envelope = seal(&key, &aad, &content, &mut SystemEntropy).map_err(|_| failed())?;
+        let envelope = seal(key, &aad, &content, &mut SystemEntropy).map_err(|_| not_encrypted())?;
         let sealed = Sealed {
             version: aad.version,
             refs,
@@ -410,6 +402,10 @@ impl<'a> Records<'a> {
         };
         propose(self.groups, tenant, RightsAction::Write(batch)).await
     }
+}
+
+fn not_encrypted() -> ApiError {
+    ApiError::internal("failed to encrypt a record")
 }
 
 /// Proposes an action to the control group.
