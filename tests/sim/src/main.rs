@@ -67,6 +67,9 @@ struct Arguments {
     /// Run sequences of rights operations with and without a cancelled erasure instead, and compare them.
     #[arg(long, conflicts_with_all = ["model", "rollbacks", "losses", "recoveries", "links"])]
     cancellations: bool,
+    /// Check what holds and restrictions keep from removals instead, and that all else goes.
+    #[arg(long, conflicts_with_all = ["model", "rollbacks", "losses", "recoveries", "links", "cancellations"])]
+    keeping: bool,
     /// Print each seed's trace and client history.
     #[arg(long)]
     trace: bool,
@@ -92,6 +95,7 @@ impl Arguments {
             self.recoveries,
             self.links,
             self.cancellations,
+            self.keeping,
         ];
         !scenarios.contains(&true)
     }
@@ -103,6 +107,7 @@ fn run_seed(seed: u64, arguments: &Arguments, options: Options, coverage: &Cover
         true => Vec::from_iter(model::check(seed, options).err()),
         false if arguments.losses => Vec::from_iter(stop_and_lose(seed, ok_to_stop).err()),
         false if arguments.cancellations => Vec::from_iter(model::cancelled::check(seed, options).err()),
+        false if arguments.keeping => Vec::from_iter(model::keeping::check(seed, options).err()),
         false if arguments.links => Vec::from_iter(outlast(seed, Trouble::of(seed), options).err()),
         false if arguments.recoveries => Vec::from_iter(lose_and_recover(seed).err()),
         false if arguments.rollbacks => {

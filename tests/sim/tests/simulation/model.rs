@@ -21,6 +21,14 @@ fn a_cancelled_erasure_changes_nothing() {
 }
 
 #[test]
+fn what_is_protected_stays_and_what_is_due_goes() {
+    for seed in 1..=3 {
+        model::keeping::check(seed, Options::default())
+            .unwrap_or_else(|violation| panic!("seed {seed}: {violation}"));
+    }
+}
+
+#[test]
 fn the_model_makes_every_call_that_changes_rights() {
     let exempt = [
         ("RequestErasure", "the service's method is `erase`"),
@@ -117,6 +125,23 @@ mod sabotage {
         let (seed, found) = found.expect("the bug is found");
         eprintln!("found with seed {seed}: {found}");
         assert!(found.contains("Restrict") && found.contains("Days"), "{found}");
+    }
+
+    #[test]
+    fn a_removal_that_takes_too_much_or_too_little_is_found() {
+        for (sabotage, violation) in [
+            (Sabotage::CompletionAsWithdrawal, "is lost"),
+            (Sabotage::KeptKeyKeepsAll, "outlives its end"),
+        ] {
+            let options = Options {
+                sabotage: Some(sabotage),
+                ..Options::default()
+            };
+            let found = (1..=60).find_map(|seed| Some((seed, model::keeping::check(seed, options).err()?)));
+            let (seed, found) = found.unwrap_or_else(|| panic!("{sabotage:?} was not found"));
+            eprintln!("{sabotage:?}, found with seed {seed}: {found}");
+            assert!(found.contains(violation), "{found}");
+        }
     }
 
     #[test]

@@ -109,7 +109,12 @@ fn conversation(chat: Chat, text: &str) -> NewConversation {
     }
 }
 
-fn message(conversation: ConversationId, chat: Chat, kind: ParticipantKind, text: &str) -> MessageInput {
+pub(super) fn message(
+    conversation: ConversationId,
+    chat: Chat,
+    kind: ParticipantKind,
+    text: &str,
+) -> MessageInput {
     MessageInput {
         time: None,
         is_private: false,

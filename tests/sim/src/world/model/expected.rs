@@ -56,7 +56,7 @@ pub(super) struct Message {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Served {
     pub(super) message: bool,
-    /// The person's annotation of the message. It is about no other person.
+    /// The person's annotation of the message.
     pub(super) annotation: bool,
     pub(super) label: bool,
     /// The title that was set for the message's purpose.
@@ -137,13 +137,14 @@ impl Model {
                 true => actual.reference,
                 false => !message.has_conversation_ended,
             };
+        let is_served = label
+            && !message.has_ended
+            && message
+                .about
+                .is_none_or(|id| is_unopposed(id) && self.permits(id, purpose));
         Served {
-            message: label
-                && !message.has_ended
-                && message
-                    .about
-                    .is_none_or(|id| is_unopposed(id) && self.permits(id, purpose)),
-            annotation: label,
+            message: is_served,
+            annotation: is_served,
             label,
             title: label && message.chat.renames,
             reference,

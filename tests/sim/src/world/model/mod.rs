@@ -7,6 +7,7 @@ pub mod cancelled;
 mod compare;
 mod erasures;
 mod expected;
+pub mod keeping;
 pub mod late_key;
 mod ops;
 mod people;
