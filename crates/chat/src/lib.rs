@@ -8,7 +8,6 @@ pub mod call;
 pub mod cipher;
 pub mod gate;
 pub mod inventory;
-pub mod keeping;
 pub mod ledger;
 pub mod messaging;
 pub mod page_token;

@@ -10,12 +10,12 @@ use eunoe_chat::gate::masking::Masking;
 use eunoe_chat::gate::permit::{self, Involvement, Rules};
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::inventory::Value;
-use eunoe_chat::keeping::{Keeping, Removal};
 use eunoe_chat::messaging::ConversationView;
 use eunoe_chat::messaging::desk_state::{merged, stored_details};
 use eunoe_chat::records::{Opened, retry_conflicts, unchanged};
 use eunoe_chat::storage::cache::{CachedConversation, conversation_not_found};
 use eunoe_chat::storage::journal::Entry;
+use eunoe_chat::storage::keeping::Keeping;
 use eunoe_chat::storage::loss::{Loss, Trace};
 use eunoe_chat::storage::naming::{details_name, marker_name, purpose_details_name};
 use eunoe_chat::storage::value_names::hash;
@@ -144,7 +144,10 @@ impl DeskService {
         }
         let (cached, title) = retry_conflicts(|| self.try_update(target, caller, change)).await?;
         if let Some((wanted, stored)) = title {
-            let removal = Removal::by_change(&*self.gate.rules(cached.tenant())?, target.purpose);
+            let removal = self
+                .gate
+                .rules(cached.tenant())?
+                .removal_by_change(target.purpose);
             let replaced = retry_conflicts(|| self.replace_first_title(&cached, &wanted, &stored, removal));
             replaced.await.map_err(ApiError::after_the_effect)?;
         }
@@ -199,7 +202,7 @@ impl DeskService {
                 }
             };
             let owners = loss.owners(Keeping::of(records, cached.tenant())).await?;
-            let verdict = owners.details(Removal::by_change(&rules, target.purpose))?;
+            let verdict = owners.details(rules.removal_by_change(target.purpose))?;
             unkept = Some(verdict.map_err(|keeper| keeper.refusal(refusal))?);
         }
         if let added @ 1.. = new.encoded_len().saturating_sub(old.encoded_len()) {

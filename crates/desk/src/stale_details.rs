@@ -2,11 +2,11 @@
 
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::inventory::Value;
-use eunoe_chat::keeping::Unkept;
 use eunoe_chat::messaging::ChatService;
 use eunoe_chat::messaging::conversations::reply_error;
 use eunoe_chat::messaging::desk_state::stored_details;
 use eunoe_chat::storage::journal::{Entry, Journal};
+use eunoe_chat::storage::keeping::Unkept;
 use eunoe_chat::storage::loss::{Loss, Trace};
 use eunoe_chat::storage::naming::details_name;
 use eunoe_chat::storage::value_names::hash;

@@ -1,8 +1,8 @@
 //! Replaces the title in a conversation's own row. From cluster version 17 on, a new title is among the
 //! [details](super::details), and this one is only removed.
 
-use eunoe_chat::keeping::{Keeping, Removal, Unkept};
 use eunoe_chat::storage::cache::CachedConversation;
+use eunoe_chat::storage::keeping::{Keeping, Removal, Unkept};
 use eunoe_chat::storage::loss::{Loss, Trace};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{DeskAction, Operation};

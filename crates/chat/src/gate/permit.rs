@@ -8,6 +8,8 @@ use eunoe_proto::rights::{PurposeDecision, PurposeState};
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{KeyRefs, Kid, TimeMs};
 
+use crate::storage::keeping::Removal;
+
 /// A tenant's rules.
 #[derive(Default)]
 pub struct Rules {
@@ -177,6 +179,14 @@ impl Rules {
         }
     }
 
+    /// Returns the kind of removal by a call that replaces a value for a purpose.
+    pub fn removal_by_change(&self, name: &str) -> Removal {
+        match self.purpose(name).is_some_and(|it| it.restriction_exception) {
+            true => Removal::Exempt,
+            false => Removal::ByController,
+        }
+    }
+
     /// Like [`permit`](Self::permit), for what does not depend on a person.
     pub fn permit_tenant(&self, name: &str) -> Result<(), Refusal> {
         self.permit(None, name, Involvement::Mentioned)
@@ -201,7 +211,7 @@ pub fn is_paused(settings: &Settings, decision: &PurposeDecision) -> bool {
 }
 
 /// Whether a person's data is withheld: they are restricted, or their erasure is deferred. What must be kept is
-/// [another question](crate::keeping).
+/// [another question](crate::storage::keeping).
 pub fn is_restricted(status: Option<&Status>) -> bool {
     status.is_some_and(|status| status.restriction.is_some() || status.erasure_deferred)
 }

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::journal::{Entry, Journal};
 use super::version::Version;
-use crate::keeping::{ConversationOwners, Keeping, Unkept};
+use crate::storage::keeping::{ConversationOwners, Keeping, Unkept};
 
 /// How long a change waits for space in its queue.
 const CAPACITY_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);

@@ -7,6 +7,7 @@ pub mod content;
 pub mod encrypted;
 pub mod held;
 pub mod journal;
+pub mod keeping;
 pub mod loss;
 pub mod naming;
 pub mod pins;

@@ -8,8 +8,8 @@ use futures::future::try_join_all;
 
 use super::loss::{Loss, Trace};
 use super::scan::{SealedMessage, SealedMessages};
-use crate::keeping::{Keeper, Keeping, Kept, Removal};
 use crate::records::{conflict, retry_conflicts};
+use crate::storage::keeping::{Keeper, Keeping, Kept, Removal};
 
 /// Returns whose decision removes a message, if it is due.
 pub type Due<'a> = &'a (dyn Fn(&SealedMessage) -> Result<Option<Removal>, Fault> + Sync);

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use eunoe_chat::keeping::{Keeping, Kept};
+use eunoe_chat::storage::keeping::{Keeping, Kept};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;

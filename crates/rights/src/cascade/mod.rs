@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_chat::call::CallContext;
-use eunoe_chat::keeping::{Keeping, Removal};
 use eunoe_chat::records::{self};
+use eunoe_chat::storage::keeping::{Keeping, Removal};
 use eunoe_chat::storage::reach::{PersonKeys, Reach};
 use eunoe_chat::storage::redaction::redact_due;
 use eunoe_chat::storage::scan::{self, Conversations, SealedMessage, SealedMessages};

@@ -4,8 +4,8 @@
 pub(crate) mod open_rights;
 
 use eunoe_chat::call::random_id;
-use eunoe_chat::keeping::{Keeper, Keeping, Removal, Unkept};
 use eunoe_chat::records::Records;
+use eunoe_chat::storage::keeping::{Keeper, Keeping, Removal, Unkept};
 use eunoe_chat::storage::pins::{self, Scope};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::Groups;

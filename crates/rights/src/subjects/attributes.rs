@@ -10,10 +10,10 @@ use eunoe_chat::gate::permit::{self, Involvement};
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::gate::subject::{Subject, TEXT_BYTES_MAX};
 use eunoe_chat::inventory::Value;
-use eunoe_chat::keeping::{Keeping, Removal, Verdict};
 use eunoe_chat::ledger::buffer::Object;
 use eunoe_chat::records::{Opened, retry_conflicts};
 use eunoe_chat::storage::journal::{Entry, Journal};
+use eunoe_chat::storage::keeping::{Keeping, Removal, Verdict};
 use eunoe_chat::storage::loss::Loss;
 use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_chat::storage::value_names::hash;
@@ -203,7 +203,7 @@ impl RightsService {
             tenant: subject.tenant,
             owner,
         };
-        let removal = Removal::by_change(&rules, &purpose.name);
+        let removal = rules.removal_by_change(&purpose.name);
         let attempt = || async {
             let unkept = verdict(journal(kid), removal).await?;
             let unkept = unkept.map_err(|_| permit::Refusal::Restricted)?;

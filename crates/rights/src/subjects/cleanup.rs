@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use eunoe_chat::keeping::{Keeping, Kept};
 use eunoe_chat::records::conflict;
+use eunoe_chat::storage::keeping::{Keeping, Kept};
 use eunoe_chat::storage::pins;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control::KeyState;

@@ -3,9 +3,9 @@
 use eunoe_chat::gate::ended::{self, Opening};
 use eunoe_chat::gate::permit::{self, Rules};
 use eunoe_chat::gate::permitted_read::Authorship;
-use eunoe_chat::keeping::{Keeper, Keeping, Kept};
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::held;
+use eunoe_chat::storage::keeping::{Keeper, Keeping, Kept};
 use eunoe_chat::storage::redaction::redact_due;
 use eunoe_chat::storage::scan::{self, Conversations, SealedMessage};
 use eunoe_cluster::api_error::ApiResult;

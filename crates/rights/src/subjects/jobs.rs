@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use eunoe_chat::keeping::{Keeping, Kept};
+use eunoe_chat::storage::keeping::{Keeping, Kept};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::node_error::NodeError;
 use eunoe_core::control;

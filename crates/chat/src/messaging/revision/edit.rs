@@ -19,13 +19,13 @@ use crate::gate::ownership::Writer;
 use crate::gate::permit::{self, Refusal};
 use crate::gate::permitted::Permitted;
 use crate::gate::permitted_read::Authorship;
-use crate::keeping::{Removal, Unkept};
 use crate::messaging::conversations::reply_error;
 use crate::messaging::idempotency::request_id;
 use crate::messaging::{ChatService, MessageRef};
 use crate::storage::cache::CachedConversation;
 use crate::storage::content::PartInput;
 use crate::storage::journal::Entry;
+use crate::storage::keeping::{Removal, Unkept};
 use crate::storage::loss::{Loss, Trace};
 use crate::storage::naming::{ConversationName, Person};
 use crate::storage::reach::{Reach, Waiting};
@@ -391,7 +391,7 @@ impl ChatService {
         let rules = self.gate.rules(cached.tenant())?;
         let purpose = cached.purpose_name(edit_target.row.purpose);
         let removal = match input.author {
-            Some(_) => Removal::by_change(&rules, purpose),
+            Some(_) => rules.removal_by_change(purpose),
             None => Removal::Exempt,
         };
         let loss = Box::pin(self.loss_of(cached, edit_target, removal)).await?;

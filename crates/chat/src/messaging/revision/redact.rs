@@ -8,12 +8,12 @@ use eunoe_types::{MessageId, Seq, TenantId, TimeMs};
 use super::target::EditTarget;
 use crate::call::caller::{Caller, Reader};
 use crate::gate::permit::Refusal;
-use crate::keeping::Removal;
 use crate::messaging::conversations::reply_error;
 use crate::messaging::{ChatService, MessageRef};
 use crate::records::retry_conflicts;
 use crate::storage::cache::CachedConversation;
 use crate::storage::journal::Entry;
+use crate::storage::keeping::Removal;
 use crate::storage::loss::Trace;
 use crate::storage::naming::ConversationName;
 

@@ -7,9 +7,9 @@ use eunoe_core::data::{
 use eunoe_crypto::{KeyKind, KeyRefs};
 use eunoe_types::{ConversationId, Day, Fault, Kid, Seq};
 
-use crate::keeping::{Keeping, Removal, Unkept};
 use crate::messaging::{ChatService, MessageRef};
 use crate::storage::cache::CachedConversation;
+use crate::storage::keeping::{Keeping, Removal, Unkept};
 use crate::storage::loss::Loss;
 use crate::storage::rejection::{no_such_message, rejection_error};
 

@@ -1,9 +1,9 @@
 //! Empties a conversation that has ended, and whose key a restriction keeps.
 
-use eunoe_chat::keeping::Keeper;
-use eunoe_chat::keeping::{Keeping, Kept, Removal};
 use eunoe_chat::messaging::conversations::reply_error;
 use eunoe_chat::records::retry_conflicts;
+use eunoe_chat::storage::keeping::Keeper;
+use eunoe_chat::storage::keeping::{Keeping, Kept, Removal};
 use eunoe_chat::storage::loss::{Loss, Trace};
 use eunoe_chat::storage::redaction::redact_due;
 use eunoe_cluster::api_error::ApiResult;

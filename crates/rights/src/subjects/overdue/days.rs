@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use eunoe_chat::keeping::{Keeping, Kept, Removal};
+use eunoe_chat::storage::keeping::{Keeping, Kept, Removal};
 use eunoe_chat::storage::reach::Standing;
 use eunoe_chat::storage::redaction::redact_due;
 use eunoe_chat::storage::scan::{Conversations, SealedMessage};

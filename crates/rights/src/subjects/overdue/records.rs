@@ -3,7 +3,7 @@
 use eunoe_chat::attribute_ids::attribute_id;
 use eunoe_chat::gate::permit::{self, Rules};
 use eunoe_chat::gate::subject::Subject;
-use eunoe_chat::keeping::{Keeping, Kept, Removal};
+use eunoe_chat::storage::keeping::{Keeping, Kept, Removal};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::VersionsUnderKey;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};

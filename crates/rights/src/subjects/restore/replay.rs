@@ -1,9 +1,9 @@
 //! Repeats the changes of a tenant's [journal](eunoe_chat::storage::journal) that the restored data lacks.
 
-use eunoe_chat::keeping::Unkept;
 use eunoe_chat::messaging::conversations::reply_error;
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::journal::{Entry, Journal};
+use eunoe_chat::storage::keeping::Unkept;
 use eunoe_chat::storage::loss::{Loss, Trace};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{

@@ -2,8 +2,8 @@
 //! with the restore. No legal hold keeps them, because they were gone when it was placed.
 
 use eunoe_chat::gate::permitted::Permitted;
-use eunoe_chat::keeping::Unkept;
 use eunoe_chat::storage::journal::{Entry, Journal};
+use eunoe_chat::storage::keeping::Unkept;
 use eunoe_chat::storage::loss::Loss;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};

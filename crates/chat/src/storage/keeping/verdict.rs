@@ -3,7 +3,6 @@
 use eunoe_cluster::api_error::ApiError;
 use eunoe_types::Kid;
 
-use crate::gate::permit::{Refusal, Rules};
 use crate::storage::held::legal_hold;
 
 /// Whose decision removes a value. A legal hold keeps it against all.
@@ -21,14 +20,6 @@ pub enum Removal {
 }
 
 impl Removal {
-    /// Returns the removal by a call that replaces a value for a purpose.
-    pub fn by_change(rules: &Rules, purpose: &str) -> Self {
-        match rules.purpose(purpose).is_some_and(|it| it.restriction_exception) {
-            true => Self::Exempt,
-            false => Self::ByController,
-        }
-    }
-
     /// Whether any restriction can prevent it.
     pub(super) fn heeds_restrictions(self) -> bool {
         match self {
@@ -66,7 +57,7 @@ impl Keeper {
         match self {
             Self::Hold => legal_hold(if_held),
             Self::Restriction(_) => ApiError::precondition(
-                ApiError::from(Refusal::Restricted).reason,
+                "RESTRICTED",
                 "a person's restriction keeps this data until it is lifted",
             ),
         }
