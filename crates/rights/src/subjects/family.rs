@@ -189,13 +189,10 @@ impl Family {
         }
     }
 
-    /// Notes that a person has ended a purpose again, so that no link takes an earlier consent for their last word.
+    /// Notes that a person has ended a purpose again, so that no earlier consent is taken for their
+    /// [last word](super::latest).
     pub(super) fn note_repeated_end(&mut self, purpose: &str, time: TimeMs) {
-        // A link compares only the decision of a visitor who is not linked yet.
-        let unlinked = self
-            .statuses()
-            .filter(|it| it.person.is_empty() && it.visitors.is_empty());
-        for entry in unlinked.flat_map(|status| &mut status.purposes) {
+        for entry in self.statuses().flat_map(|status| &mut status.purposes) {
             if purpose_of(entry) == purpose && permit::ends(permit::state(entry)) {
                 entry.repeated_ms = entry.repeated_ms.max(time.0);
             }

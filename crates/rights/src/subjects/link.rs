@@ -6,46 +6,17 @@ use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::pins;
 use eunoe_chat::storage::reach::{Reach, Waiting};
-use eunoe_chat::wire::stored_time;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_proto::record::{ChangeKind, PurposeStatus, Settings, Status};
+use eunoe_proto::record::{ChangeKind, Settings, Status};
 use eunoe_proto::rights::{
     LinkSubjectRequest, LinkSubjectResponse, PurposeDecision, PurposeState, SubjectStatus,
 };
 use eunoe_types::{ErrorCode, Kid, TenantId, limits};
 use prost_types::Timestamp;
 
-use super::RightsService;
 use super::family::{Family, strictness};
+use super::{RightsService, latest};
 use crate::stored::stored_kid;
-
-/// Lets a person's consent replace the earlier withdrawal of a visitor who joins them. The reverse would let a shared
-/// browser undo what its person has decided.
-fn adopt_later_consents(family: &mut Family, settings: &Settings, joining: &[Kid]) {
-    let own = family
-        .first()
-        .status
-        .purposes
-        .iter()
-        .filter_map(|entry| entry.decision.clone());
-    let is_valid =
-        |it: &PurposeDecision| it.state() == PurposeState::Consented && !permit::is_paused(settings, it);
-    for consent in Vec::from_iter(own.filter(is_valid)) {
-        let is_earlier_end = |entry: &PurposeStatus| {
-            let ended = entry
-                .decision
-                .as_ref()
-                .filter(|it| permit::ends(it.state()) && strictness(it).is_some());
-            ended
-                .is_some_and(|it| stored_time(it.time).0.max(entry.repeated_ms) < stored_time(consent.time).0)
-        };
-        for visitor in family.members.iter_mut().filter(|it| joining.contains(&it.kid)) {
-            if visitor.entry(&consent.purpose).is_some_and(is_earlier_end) {
-                visitor.decide(&consent);
-            }
-        }
-    }
-}
 
 /// Gives all members the strictest of their decisions, restrictions and reviews.
 fn merge(family: &mut Family, settings: &Settings, now: Option<Timestamp>) {
@@ -180,7 +151,7 @@ impl RightsService {
             family.batch.adoptions.push((known, member.kid));
         }
         self.list_visitors(&mut family)?;
-        adopt_later_consents(&mut family, &self.gate.rules(person.tenant)?.settings, &visitors);
+        latest::after_link(&mut family, &self.gate.rules(person.tenant)?.settings, &visitors);
         Box::pin(self.share_decisions(tenant, &mut family, &visitors)).await?;
         self.ledger
             .note_status_change(&person, caller, ChangeKind::Status, "", family.kids())

@@ -17,6 +17,7 @@ mod fenced_tenant;
 pub(crate) mod holds;
 pub(crate) mod inventory;
 pub(crate) mod jobs;
+mod latest;
 mod link;
 mod minimise;
 mod notices;

@@ -18,10 +18,10 @@ use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{ErasureId, Fault, Kid, TenantId};
 use prost_types::Timestamp;
 
-use super::RightsService;
 use super::deferred::asked_again;
 use super::family::{Family, Member, strictness};
 use super::restore::stale;
+use super::{RightsService, latest};
 use crate::stored::{deferred_id, deferred_request, fence_of, job_name, reference_of, stored_kid};
 
 /// Gives a visitor what has been decided for their person since the fence with this index.
@@ -398,6 +398,13 @@ impl RightsService {
             if let ([known, visitor, ..], true) = (&mut family.members[..], person != own) {
                 known.status.visitors.push(visitor.kid.0.to_vec().into());
                 visitor.status.person = person.0.to_vec().into();
+            }
+            if person == own {
+                latest::after_reuse(
+                    &mut family,
+                    &self.gate.rules(tenant)?.settings,
+                    self.context.now(),
+                );
             }
             Box::pin(self.share_decisions(tenant_id, &mut family, &[other])).await?;
             self.commit(&family, false).await?;

@@ -162,3 +162,52 @@ fn a_request_survives_the_cancellation_of_its_tenants_erasure() {
         shop.assert_texts(&cleo, &["help"]).await;
     });
 }
+
+#[test]
+fn a_consent_under_a_reused_name_replaces_the_earlier_withdrawal() {
+    run(async |cluster| {
+        let shop = Tenant::with_policy(cluster, "cancel-consent").await;
+        let older = shop.marketing_chat("anna").await;
+        shop.run("consent withdraw anna --purpose marketing").await;
+        let cancel = fence(&shop, "subject erase anna").await;
+        let newer = shop.marketing_chat("anna").await;
+        shop.run(&cancel).await;
+        shop.assert_texts(&newer, &["help", "offer"]).await;
+        shop.assert_texts(&older, &["help", "-"]).await;
+        shop.append("anna", "marketing", "more").await;
+    });
+}
+
+#[test]
+fn a_completion_binds_both_keys_of_a_reused_name() {
+    run(async |cluster| {
+        for (name, is_completed_first) in [("completed-first", true), ("completed-later", false)] {
+            let shop = Tenant::with_policy(cluster, name).await;
+            let create = async |reference: &str| {
+                let purposes = "--purpose support --purpose fraud";
+                shop.run(&format!(
+                    "conversation create --ref {reference} --visitor anna {purposes}"
+                ))
+                .await;
+            };
+            let complete = "subject complete anna --purpose fraud";
+            create("older").await;
+            if is_completed_first {
+                shop.run(complete).await;
+            }
+            let cancel = fence(&shop, "subject erase anna").await;
+            create("newer").await;
+            if !is_completed_first {
+                shop.run(complete).await;
+            }
+            shop.run(&cancel).await;
+            for reference in ["older", "newer"] {
+                shop.assert_refused(
+                    &format!("read --ref {reference} --purpose fraud"),
+                    "PURPOSE_ENDED",
+                )
+                .await;
+            }
+        }
+    });
+}

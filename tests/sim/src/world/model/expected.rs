@@ -79,8 +79,9 @@ pub(super) struct Model {
     pub(super) has_unknown_ends: bool,
     /// Whether a purpose was started again, which replaces the decision that upheld an objection.
     pub(super) has_resumed: bool,
-    /// Whether one reference names the visitors of two people. The model does not describe calls under it.
-    pub(super) has_shared_reference: bool,
+    /// Whether a reused reference has come to name the visitors of two people, or keys whose decisions count by their
+    /// order. The model does not describe what follows.
+    pub(super) is_undescribed: bool,
 }
 
 impl Model {

@@ -106,9 +106,19 @@ impl Model {
             };
             let person = self.people[own].owner.filter(|_| self.people[own].is_visitor);
             if person.is_some() && self.family(other).len() > 1 {
-                self.has_shared_reference = true;
+                self.is_undescribed = true;
                 continue;
             }
+            let has_ended = |id, purpose| self.has_ended(id, purpose);
+            let is_started =
+                |id, purpose| matches!(self.state(id, purpose), State::Consented | State::Resumed);
+            let contests = |one, another, purpose| {
+                has_ended(one, purpose)
+                    && !has_ended(another, purpose)
+                    && (is_started(another, purpose) || self.state(one, purpose) == State::Completed)
+            };
+            let is_contested = |purpose| contests(old, new, purpose) || contests(new, old, purpose);
+            self.is_undescribed |= person.is_none() && Purpose::ALL.into_iter().any(is_contested);
             let other = self.root(other);
             (self.people[other].owner, self.people[other].is_visitor) =
                 (person.or(Some(own)), person.is_some());

@@ -69,7 +69,7 @@ impl Sequence {
             Box::pin(self.step_and_compare(*step, steps[..at].last().copied()))
                 .await
                 .map_err(|it| (at + 1, it))?;
-            if self.model.has_shared_reference {
+            if self.model.is_undescribed {
                 return Ok(());
             }
         }
@@ -135,6 +135,9 @@ impl Sequence {
                 self.step((by, op)).await?;
             }
             _ => self.step((by, op)).await?,
+        }
+        if self.model.is_undescribed {
+            return Ok(());
         }
         self.compare_reads(by).await?;
         if let (By::Dpo, Some(&who)) = (by, op.people().first()) {
@@ -372,7 +375,7 @@ impl Sequence {
             }
             for at in (0..self.model.erasures.len()).rev() {
                 self.step((By::Dpo, Op::Cancel(at))).await?;
-                if self.model.has_shared_reference {
+                if self.model.is_undescribed {
                     return Ok(());
                 }
             }

@@ -1,0 +1,83 @@
+//! Finds a person's last word when two of their keys become one. Without one, the stricter decision binds both.
+
+use eunoe_chat::gate::permit;
+use eunoe_chat::wire::stored_time;
+use eunoe_proto::record::{PurposeStatus, Settings};
+use eunoe_proto::rights::{PurposeDecision, PurposeState};
+use eunoe_types::Kid;
+use prost_types::Timestamp;
+
+use super::family::{Family, strictness};
+
+/// Whether a decision starts a purpose, or starts it again.
+fn is_start(settings: &Settings, entry: &PurposeStatus) -> bool {
+    let state = permit::state(entry);
+    let is_paused = entry
+        .decision
+        .as_ref()
+        .is_some_and(|it| permit::is_paused(settings, it));
+    (state == PurposeState::Consented && !is_paused) || (state == PurposeState::Active && entry.has_ended)
+}
+
+/// Whether an entry has an end that was last confirmed before another decision.
+fn has_ended_before(entry: &PurposeStatus, later: &PurposeDecision) -> bool {
+    let ended = entry.decision.as_ref().filter(|it| permit::ends(it.state()));
+    ended.is_some_and(|it| stored_time(it.time).0.max(entry.repeated_ms) < stored_time(later.time).0)
+}
+
+/// Lets a person's consent replace the earlier withdrawal of a visitor who joins them. The reverse would let a shared
+/// browser undo what its person has decided.
+pub(super) fn after_link(family: &mut Family, settings: &Settings, joining: &[Kid]) {
+    let starts = family
+        .first()
+        .status
+        .purposes
+        .iter()
+        .filter(|it| is_start(settings, it));
+    let consents = starts.filter_map(|entry| entry.decision.clone());
+    for consent in Vec::from_iter(consents.filter(|it| it.state() == PurposeState::Consented)) {
+        let is_replaced = |entry: &PurposeStatus| {
+            has_ended_before(entry, &consent) && entry.decision.as_ref().and_then(strictness).is_some()
+        };
+        for visitor in family.members.iter_mut().filter(|it| joining.contains(&it.kid)) {
+            if visitor.entry(&consent.purpose).is_some_and(is_replaced) {
+                visitor.decide(&consent);
+            }
+        }
+    }
+}
+
+/// Gives the keys of one reference what it would have without the erasure that parted them: a later start replaces an
+/// end, and a completion binds all.
+pub(super) fn after_reuse(family: &mut Family, settings: &Settings, now: Option<Timestamp>) {
+    let entries = |family: &Family| {
+        let all = family.members.iter().flat_map(|member| &member.status.purposes);
+        Vec::from_iter(all.cloned())
+    };
+    let starts = entries(family).into_iter().filter(|it| is_start(settings, it));
+    for start in starts.filter_map(|entry| entry.decision) {
+        // The controller's resumption does not replace a person's own decision.
+        let is_replaced = |entry: &PurposeStatus| {
+            has_ended_before(entry, &start)
+                && (start.state() == PurposeState::Consented || !permit::is_ended_by_person(entry))
+        };
+        for member in &mut family.members {
+            if member.entry(&start.purpose).is_some_and(is_replaced) {
+                member.decide(&start);
+            }
+        }
+    }
+    let decisions = entries(family).into_iter().filter_map(|entry| entry.decision);
+    for completion in decisions.filter(|it| it.state() == PurposeState::Completed) {
+        // The cleanup erases conversations from before this time.
+        let completion = PurposeDecision {
+            time: now,
+            ..completion
+        };
+        for member in &mut family.members {
+            if !permit::blocks(member.state(&completion.purpose)) {
+                member.decide(&completion);
+            }
+        }
+    }
+}
