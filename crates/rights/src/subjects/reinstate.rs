@@ -7,6 +7,7 @@ use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::{Opened, retry_conflicts, unchanged};
 use eunoe_chat::storage::journal::Journal;
 use eunoe_chat::storage::reach::{self, Reach, Waiting};
+use eunoe_chat::wire::stored_time;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control::{self, ErasureRow, ErasureState};
 use eunoe_core::record::{Collection, RecordName};
@@ -15,7 +16,7 @@ use eunoe_crypto::KeyKind;
 use eunoe_proto::record::{Job, Reinstatement, Settings, Status};
 use eunoe_proto::rights::{PurposeDecision, PurposeState};
 use eunoe_types::sabotage::{self, Sabotage};
-use eunoe_types::{ErasureId, Fault, Kid, TenantId};
+use eunoe_types::{ErasureId, Fault, Kid, TenantId, TimeMs};
 use prost_types::Timestamp;
 
 use super::deferred::asked_again;
@@ -335,6 +336,11 @@ impl RightsService {
                 work.fence_leaf,
                 self.context.now(),
             );
+        }
+        let lifted = TimeMs(work.lifted_ms);
+        let restriction = family.first().status.restriction;
+        if work.lifted_ms > 0 && restriction.is_some_and(|it| stored_time(it.time) <= lifted) {
+            self.end_restriction(&mut family, lifted).await?;
         }
         family
             .statuses()

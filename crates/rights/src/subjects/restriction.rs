@@ -4,15 +4,15 @@ use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::subject::generation;
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::Reach;
-use eunoe_chat::wire::stored_time;
+use eunoe_chat::wire::{stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::record::{Collection, Expected};
+use eunoe_core::record::{Collection, Expected, RecordName};
 use eunoe_proto::record::ChangeKind;
 use eunoe_proto::rights::{
     GetSubjectRequest, GetSubjectResponse, LiftRestrictionRequest, LiftRestrictionResponse,
     RestrictSubjectRequest, RestrictSubjectResponse, Restriction, RestrictionGround, SubjectStatus,
 };
-use eunoe_types::TenantId;
+use eunoe_types::{TenantId, TimeMs};
 
 use super::RightsService;
 use super::family::Family;
@@ -108,27 +108,35 @@ impl RightsService {
         reference: &str,
         caller: &Caller,
     ) -> ApiResult<SubjectStatus> {
-        let subject = self.gate.known_subject(tenant, reference).await?;
-        let mut family = self.family_of(&subject)?;
-        if let Some(mut restriction) = family.first().status.restriction {
+        let person = self.deciding(tenant, reference).await?;
+        let subject = &person.named;
+        subject.kid()?;
+        let now = stored_time(self.context.now());
+        let mut family = self.family_of(subject)?;
+        if family.first().status.restriction.is_some() {
             self.ledger
-                .note_status_change(&subject, caller, ChangeKind::Status, "", family.kids())
+                .note_status_change(subject, caller, ChangeKind::Status, "", family.kids())
                 .await?;
-            // The evidence comes first, as for a consent.
-            restriction.lift_time = self.context.now();
-            let name = subject.record(
-                Collection::Restriction,
-                stored_time(restriction.time).0.to_be_bytes(),
-            )?;
-            let write = self
-                .context
-                .records()
-                .put(name, &[subject.tenant], Expected::Any, &restriction)?;
-            self.context.records().write_data(vec![write]).await?;
+        }
+        self.end_restriction(&mut family, now).await?;
+        Box::pin(self.lift_deferral(&mut family)).await?;
+        // An earlier key of the reference would bring its restriction back if its erasure is cancelled.
+        Box::pin(self.queue(&person, Queued::Lift(now), Vec::new())).await?;
+        self.commit_and_report(&family).await
+    }
+
+    /// Ends the restriction in a family's statuses. Its evidence is stored first, as for a consent.
+    pub(super) async fn end_restriction(&self, family: &mut Family, time: TimeMs) -> ApiResult<()> {
+        if let Some(mut restriction) = family.first().status.restriction {
+            restriction.lift_time = Some(timestamp(time));
+            let id = stored_time(restriction.time).0.to_be_bytes();
+            let name = RecordName::new(Collection::Restriction, family.first().kid, id);
+            let records = self.context.records();
+            let write = records.put(name, &[family.tenant], Expected::Any, &restriction)?;
+            records.write_data(vec![write]).await?;
         }
         family.statuses().for_each(|status| status.restriction = None);
-        Box::pin(self.lift_deferral(&mut family)).await?;
-        self.commit_and_report(&family).await
+        Ok(())
     }
 
     /// Stores binding changes, and returns the status of the key that the caller named.

@@ -13,7 +13,7 @@ use eunoe_core::{Capability, control};
 use eunoe_proto::policy::Purpose;
 use eunoe_proto::record::{Job, PurposeStatus, Reinstatement, Status};
 use eunoe_proto::rights::{Case, CaseKind, CaseOutcome, PurposeDecision, PurposeState, Restriction};
-use eunoe_types::{ErrorCode, Fault, Kid, TenantId};
+use eunoe_types::{ErrorCode, Fault, Kid, TenantId, TimeMs};
 use prost::Message as _;
 
 use super::RightsService;
@@ -39,6 +39,8 @@ pub(super) struct Deciding {
 pub(super) enum Queued<'a> {
     Decision(&'a PurposeDecision),
     Restriction(Restriction),
+    /// The end of any restriction until then.
+    Lift(TimeMs),
 }
 
 fn decisions_in(work: &Reinstatement) -> Result<Vec<PurposeDecision>, Fault> {
@@ -51,10 +53,26 @@ fn decisions_in(work: &Reinstatement) -> Result<Vec<PurposeDecision>, Fault> {
         .map_err(|_| Fault::broken("a queued decision does not decode"))
 }
 
-/// Adds to a queue. Returns the status that describes the addition to recipients, unless the queue had it.
-fn add(work: &mut Reinstatement, queued: Queued<'_>) -> ApiResult<Option<Status>> {
-    let mut status = Status::default();
+/// The statuses that describe an addition to recipients.
+#[derive(Default)]
+struct Change {
+    before: Status,
+    after: Status,
+}
+
+/// Adds to a queue, and returns the change unless there is none. `is_restricted` is that of the fenced status.
+fn add(work: &mut Reinstatement, queued: Queued<'_>, is_restricted: bool) -> ApiResult<Option<Change>> {
+    let mut change = Change::default();
+    let status = &mut change.after;
     match queued {
+        Queued::Lift(_) if work.restriction.is_none() && (!is_restricted || work.lifted_ms > 0) => {
+            return Ok(None);
+        }
+        Queued::Lift(time) => {
+            work.restriction = None;
+            work.lifted_ms = time.0;
+            change.before.restriction = Some(Restriction::default());
+        }
         Queued::Restriction(_) if work.restriction.is_some() => return Ok(None),
         Queued::Restriction(new) => {
             work.restriction = Some(new);
@@ -82,7 +100,7 @@ fn add(work: &mut Reinstatement, queued: Queued<'_>) -> ApiResult<Option<Status>
             });
         }
     }
-    Ok(Some(status))
+    Ok(Some(change))
 }
 
 impl RightsService {
@@ -156,7 +174,6 @@ impl RightsService {
     ) -> ApiResult<()> {
         let records = self.context.records();
         let tenant = person.named.tenant;
-        let before = Status::default();
         for &kid in &person.queues {
             let read = records.get::<Job>(&job_name(tenant, kid))?;
             let expected = unchanged(read.as_ref());
@@ -173,7 +190,10 @@ impl RightsService {
                 fence_leaf: fence_leaf.unwrap_or(u64::MAX),
                 ..Reinstatement::default()
             });
-            let Some(after) = add(work, queued)? else { continue };
+            let is_restricted = records.has_restriction_despite_fence(kid)?;
+            let Some(Change { before, after }) = add(work, queued, is_restricted)? else {
+                continue;
+            };
             writes.push(records.put(job_name(tenant, kid), &[tenant], expected, &job)?);
             let keys = Reach::Owned.of(records.groups, &[kid])?.all();
             writes.extend(self.notifier.status_notifications(

@@ -211,3 +211,25 @@ fn a_completion_binds_both_keys_of_a_reused_name() {
         }
     });
 }
+
+#[test]
+fn a_lifted_restriction_does_not_return_with_a_cancellation() {
+    run(async |cluster| {
+        for (name, is_restricted_first) in [("restricted-first", true), ("restricted-later", false)] {
+            let shop = Tenant::with_policy(cluster, name).await;
+            let older = shop.chat("anna").await;
+            if is_restricted_first {
+                shop.run("subject restrict anna").await;
+            }
+            let cancel = fence(&shop, "subject erase anna").await;
+            shop.chat("anna").await;
+            if !is_restricted_first {
+                shop.run("subject restrict anna").await;
+            }
+            shop.run("subject lift anna --informed").await;
+            shop.run(&cancel).await;
+            assert_eq!(shop.run("subject show anna").await["restricted"], false);
+            shop.assert_texts(&older, &["help"]).await;
+        }
+    });
+}

@@ -5,7 +5,7 @@ use eunoe_cluster::groups::Groups;
 use eunoe_core::control;
 use eunoe_core::data::VersionsUnderKey;
 use eunoe_core::record::{Collection, RecordName};
-use eunoe_proto::record::{Job, LedgerEntry, Status};
+use eunoe_proto::record::{Job, LedgerEntry, Reinstatement, Status};
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{ConversationId, Fault, KeyKind, Kid};
 
@@ -207,7 +207,8 @@ impl<'a> Keeping<'a> {
             Standing::Waiting => {
                 // A cancellation gives a visitor the restriction of their person, which may have changed since.
                 let owner = reach::owner(self.groups, person)?;
-                self.records()?.has_restriction_despite_fence(owner)?
+                let is_lifted = self.queued(owner)?.lifted_ms > 0;
+                (self.records()?.has_restriction_despite_fence(owner)? && !is_lifted)
                     || self.has_queued_restriction(owner)?
                     || self.has_queued_restriction(person)?
             }
@@ -218,9 +219,12 @@ impl<'a> Keeping<'a> {
 
     /// Whether a person was restricted while their key was fenced, and their status does not have that yet.
     fn has_queued_restriction(self, person: Kid) -> ApiResult<bool> {
+        Ok(self.queued(person)?.restriction.is_some())
+    }
+
+    fn queued(self, person: Kid) -> ApiResult<Reinstatement> {
         let name = RecordName::new(Collection::Job, self.tenant, person.0);
         let job = self.records()?.get::<Job>(&name)?;
-        let work = job.and_then(|job| job.value.reinstatement);
-        Ok(work.is_some_and(|work| work.restriction.is_some()))
+        Ok(job.and_then(|job| job.value.reinstatement).unwrap_or_default())
     }
 }

@@ -295,7 +295,7 @@ impl Model {
             Op::Complete(_, purpose) => self.complete(person, purpose),
             Op::Resume(_, purpose) => self.resume(person, purpose),
             Op::Restrict(who) => self.decide(who, Queued::Restriction),
-            Op::Lift(_) => self.restrict(person, false),
+            Op::Lift(who) => self.lift(who, person),
             Op::Link { visitor, .. } => self.link(visitor, people[1]),
             Op::Hold(_) => self.holds.push((id.to_owned(), person)),
             Op::Release(_) => self.holds.retain(|(hold, _)| hold != id),

@@ -42,6 +42,21 @@ impl Model {
         }
     }
 
+    /// Lifts the restriction of a person, and of those with their reference who are fenced.
+    pub(super) fn lift(&mut self, who: Who, person: Id) {
+        self.restrict(person, false);
+        for id in self.named(who) {
+            let owner = self.root(id);
+            if !self.is_in_use(owner) {
+                self.restrict(owner, false);
+                self.people[owner].queued.retain(|it| *it != Queued::Restriction);
+            } else if owner != self.root(person) && !self.is_in_use(id) {
+                // The visitor of another person takes it to them on a cancellation.
+                self.is_undescribed |= self.people[id].is_restricted || !self.people[id].queued.is_empty();
+            }
+        }
+    }
+
     pub(super) fn replay(&mut self, id: Id) {
         for decision in std::mem::take(&mut self.people[id].queued) {
             self.take(id, &decision);
