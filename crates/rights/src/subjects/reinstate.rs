@@ -270,6 +270,7 @@ impl RightsService {
         if is_person {
             self.note_newer_keys(tenant, kid, work).await?;
             self.note_cancellations(tenant, kid).await?;
+            Box::pin(self.announce_missed_expiry(tenant_id, tenant, &work.expired)).await?;
         }
         Box::pin(self.reconcile_conversations(tenant_id, tenant, kid)).await
     }

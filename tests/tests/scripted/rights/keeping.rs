@@ -212,7 +212,7 @@ fn a_hold_keeps_the_record_of_who_read_the_held_data() {
 
 #[test]
 fn a_recipient_hears_of_an_expired_attribute() {
-    for is_day_kept in [false, true] {
+    for (is_day_kept, is_waiting) in [(false, false), (true, false), (false, true), (true, true)] {
         run_with(Setup::one_node(), async |cluster| {
             let shop = &Tenant::with_policy(cluster, "expired").await;
             shop.run("retention put default --messages 1").await;
@@ -227,7 +227,15 @@ fn a_recipient_hears_of_an_expired_attribute() {
                 string(&first, "id")
             ))
             .await;
+            let erasure = match is_waiting {
+                true => Some(shop.run("subject erase anna --hold 2000000").await),
+                false => None,
+            };
             let_five_days_pass(shop).await;
+            if let Some(erasure) = erasure {
+                shop.run(&format!("erasure cancel {}", string(&erasure, "request")))
+                    .await;
+            }
             let update = shop.run("recipient pull --recipient workshop").await;
             assert_eq!(update["kind"], "UPDATE", "{update}");
             assert_eq!(update["handle"], first["handle"]);

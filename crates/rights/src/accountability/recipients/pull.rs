@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use eunoe_chat::attribute_ids::attribute_id;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::permit::{self, Refusal};
 use eunoe_chat::ledger::buffer::{Object, Visit};
@@ -334,6 +335,16 @@ impl Pull<'_> {
             .permitted_attributes(tenant, person, purpose)
             .await
         {
+            // The expiry of the last attribute must not wait for a new consent. That update discloses nothing.
+            Err(error) if error.reason == ApiError::from(Refusal::ConsentRequired).reason => {
+                let prefix = RecordName::new(Collection::Attribute, person, attribute_id(&purpose.name, ""));
+                return Ok(accountability
+                    .context
+                    .records()
+                    .fetch_rows(&prefix, None, 1)
+                    .await?
+                    .is_empty());
+            }
             Err(error) if Refusal::caused(&error) => return Ok(false),
             attributes => attributes?,
         };

@@ -7,10 +7,14 @@ use eunoe_chat::storage::keeping::{Keeping, Kept, Removal};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::VersionsUnderKey;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
-use eunoe_types::Kid;
+use eunoe_proto::policy::Purpose;
+use eunoe_proto::record::{ExpiredAttributes, Job};
+use eunoe_types::{Kid, TenantId};
 use futures::future::try_join_all;
 
+use crate::stored::{fence_of, stored_kid};
 use crate::subjects::RightsService;
+use crate::subjects::reinstate::reinstatement_of;
 
 /// Which records of a day are deleted.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -84,7 +88,7 @@ impl RightsService {
         rules: &Rules,
         name: &RecordName,
     ) -> ApiResult<Vec<RecordWrite>> {
-        if name.collection != Collection::Attribute || !self.context.groups.is_in_use(name.owner)? {
+        if name.collection != Collection::Attribute {
             return Ok(Vec::new());
         }
         let mut purposes = rules.settings.policy.iter().flat_map(|policy| &policy.purposes);
@@ -92,16 +96,68 @@ impl RightsService {
         let (Some(purpose), Some(tenant_id)) = (purpose, self.context.tenant_name(tenant)?) else {
             return Ok(Vec::new());
         };
-        let status = self.gate.status(rules, name.owner)?;
+        if self.context.groups.is_in_use(name.owner)? {
+            let subject = Subject::of_key(&tenant_id, tenant, name.owner);
+            return self.updates_of(&subject, rules, purpose).await;
+        }
+        // Nothing can be written under a fence, so a cancellation catches up.
+        if let Some((_, erasure)) = fence_of(&self.context, name.owner)?
+            && erasure.target != tenant
+            && !purpose.recipients.is_empty()
+        {
+            let expired = ExpiredAttributes {
+                person: name.owner.0.to_vec().into(),
+                purpose: purpose.name.clone(),
+            };
+            let note = |job: &mut Job| {
+                let known = &mut reinstatement_of(job, &tenant_id).expired;
+                known.extend((!known.contains(&expired)).then(|| expired.clone()));
+            };
+            self.change_job(tenant, erasure.target, &note).await?;
+        }
+        Ok(Vec::new())
+    }
+
+    /// Tells the recipients of the attributes that expired while an erasure was waiting.
+    pub(in crate::subjects) async fn announce_missed_expiry(
+        &self,
+        tenant_id: &TenantId,
+        tenant: Kid,
+        missed: &[ExpiredAttributes],
+    ) -> ApiResult<()> {
+        let rules = self.gate.rules(tenant)?;
+        for expired in missed {
+            let person = stored_kid(&expired.person)?;
+            if let Some(purpose) = rules.purpose(&expired.purpose)
+                && self.context.groups.is_in_use(person)?
+            {
+                let subject = Subject::of_key(tenant_id, tenant, person);
+                let updates = self.updates_of(&subject, &rules, purpose).await?;
+                self.context.records().write_data(updates).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn updates_of(
+        &self,
+        subject: &Subject,
+        rules: &Rules,
+        purpose: &Purpose,
+    ) -> ApiResult<Vec<RecordWrite>> {
+        let status = self.gate.status(rules, subject.kid()?)?;
         let entry = permit::entry(status.as_ref().map(|it| &it.status), &purpose.name);
         // The recipients were told to delete all of the purpose's data.
         if entry.is_some_and(|it| permit::ends(permit::state(it))) {
             return Ok(Vec::new());
         }
-        let keys = Vec::from_iter([tenant].into_iter().chain(entry.and_then(permit::current_key)));
-        let subject = Subject::of_key(&tenant_id, tenant, name.owner);
+        let keys = Vec::from_iter(
+            [subject.tenant]
+                .into_iter()
+                .chain(entry.and_then(permit::current_key)),
+        );
         self.notifier
-            .update_notifications(&subject, purpose, &keys, None)
+            .update_notifications(subject, purpose, &keys, None)
             .await
     }
 }
