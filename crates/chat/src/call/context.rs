@@ -148,7 +148,10 @@ impl CallContext {
         self.records().require_support().await?;
         let kid = self.known_tenant(tenant).await?.key().kid();
         match self.keys.is_fenced(&kid) {
-            true => Err(ApiError::erased()),
+            true => Err(ApiError::precondition(
+                ApiError::erased().reason,
+                "the tenant is being erased, so the call has no effect; repeat it if that erasure is cancelled",
+            )),
             false => Ok(kid),
         }
     }

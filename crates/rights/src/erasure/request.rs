@@ -147,6 +147,11 @@ impl ErasureService {
         match reply {
             Reply::Erasure { id, created } => {
                 let view = self.confirm_fence(&id, started).await?;
+                // A tenant's receipt is about nobody, so the tickets are for the erasure that follows a cancellation.
+                let id = match view.row.target == view.row.tenant && order.cause == Cause::Request {
+                    true => self.rights.id_after_cancellation(&order.request)?.unwrap_or(id),
+                    false => id,
+                };
                 let ticket = opening.and_then(|opening| opening.ticket(&id));
                 Ok(ErasureResponse {
                     view,

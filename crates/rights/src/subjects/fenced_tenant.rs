@@ -4,7 +4,7 @@
 use eunoe_chat::records::{retry_conflicts, unchanged};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
-use eunoe_core::control::{Command, KeyState};
+use eunoe_core::control::{Command, KeyState, RequestErasure};
 use eunoe_proto::rights::Cleanup;
 use eunoe_types::{ErasureId, Kid, TenantId};
 
@@ -12,7 +12,7 @@ use super::RightsService;
 use super::deferred::merge;
 use super::erasing::Order;
 use crate::clearance::Cause;
-use crate::stored::fence_of;
+use crate::stored::{deferred_request, fence_of};
 
 impl RightsService {
     /// Returns the erasure of a request's tenant and stores the request, unless no such erasure covers its target.
@@ -72,6 +72,16 @@ impl RightsService {
         job.cleaned_ms = 0;
         let write = records.put_job_despite_fence(tenant, target, expected, &job)?;
         records.write_binding(tenant.kid, vec![write]).await
+    }
+
+    /// Returns the id under which a stored request would start.
+    pub(crate) fn id_after_cancellation(&self, request: &RequestErasure) -> ApiResult<Option<ErasureId>> {
+        let job = self
+            .context
+            .records()
+            .job_despite_fence(request.tenant, request.target)?;
+        let job = job.map(|it| it.value).unwrap_or_default();
+        Ok(deferred_request(&job)?.map(|stored| stored.id))
     }
 
     /// Starts those erasures for the caller who has cancelled their tenant's. The leader starts any that this misses.
