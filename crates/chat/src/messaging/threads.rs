@@ -23,13 +23,35 @@ pub enum PageView {
     RepliesTo(MessageId),
 }
 
+/// Identifies an author. A reference that was reused during a cancelled erasure has two numbers.
+#[derive(PartialEq, Eq, Hash)]
+pub(super) enum Annotator {
+    Reference(String),
+    Number(u32),
+}
+
+impl Annotator {
+    pub(super) fn of(message: &MessageView, number: u32) -> Self {
+        message
+            .author
+            .subject
+            .clone()
+            .ok()
+            .map_or(Self::Number(number), Self::Reference)
+    }
+}
+
 /// Keeps the newest readable annotation of each author, name and privacy, unless it takes the name back. They come
 /// newest first and with their authors' numbers, because a reference may be withheld.
 fn current(annotations: impl Iterator<Item = (MessageView, u32)>) -> Vec<MessageView> {
     let mut seen = HashSet::new();
     let mut kept = Vec::from_iter(annotations.filter_map(|(message, author)| {
         let annotation = message.annotation()?;
-        let is_newest = seen.insert((author, message.is_private, annotation.name));
+        let is_newest = seen.insert((
+            Annotator::of(&message, author),
+            message.is_private,
+            annotation.name,
+        ));
         (is_newest && !annotation.value.is_empty()).then_some(message)
     }));
     kept.reverse();

@@ -141,3 +141,22 @@ fn a_toggled_reaction_displaces_no_other_authors_annotation() {
         );
     });
 }
+
+#[test]
+fn an_author_with_two_keys_has_one_current_value() {
+    run_with(Setup::one_node(), async |cluster| {
+        let shop = &Tenant::new(cluster, "reused");
+        shop.run("conversation create --ref t --visitor anna --agent ida")
+            .await;
+        write(shop, "append --from visitor --text hi").await;
+        let annotate = "annotate --seq 1 --from agent --author ida --name vote";
+        write(shop, &format!("{annotate} --value old")).await;
+        let erasure = shop.run("subject erase ida --hold 86400").await;
+        write(shop, &format!("{annotate} --value new")).await;
+        shop.run(&format!("erasure cancel {}", string(&erasure, "request")))
+            .await;
+        assert_eq!(shown(shop, "--roots").await, ["hi ida:vote=new"]);
+        write(shop, &format!("{annotate} --take-back")).await;
+        assert_eq!(shown(shop, "--roots").await, ["hi"]);
+    });
+}

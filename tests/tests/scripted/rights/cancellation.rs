@@ -149,7 +149,7 @@ fn a_request_survives_the_cancellation_of_its_tenants_erasure() {
                 .await;
         }
         for line in [
-            "subject erase anna".to_owned(),
+            "subject erase anna --ticket anna.json".to_owned(),
             format!("conversation erase {bert}"),
         ] {
             assert_eq!(shop.run(&line).await["request"], erasure["request"]);

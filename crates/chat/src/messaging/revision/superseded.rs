@@ -8,13 +8,14 @@ use eunoe_types::{ConversationId, Seq};
 use super::target::EditTarget;
 use crate::gate::permitted::Permitted;
 use crate::messaging::ChatService;
+use crate::messaging::threads::Annotator;
 use crate::storage::scan;
 
-/// One annotation of an author on a message.
+/// One annotation on a message.
 struct Value {
     seq: Seq,
-    /// Its name, and whether it is private.
-    slot: (String, bool),
+    /// Its author, its name, and whether it is private.
+    slot: (Annotator, String, bool),
 }
 
 impl ChatService {
@@ -40,13 +41,17 @@ impl ChatService {
                 break;
             };
             after = *last;
-            page.retain(usize::MAX, |row| {
-                row.parent == Some(parent) && row.participant == target.row.participant
-            });
-            for message in self.cipher.decrypt_page(id, &Permitted::for_write(page.into()))? {
+            page.retain(usize::MAX, |row| row.parent == Some(parent));
+            let authors = Vec::from_iter(page.messages.iter().map(|(_, row)| row.participant));
+            let messages = self.cipher.decrypt_page(id, &Permitted::for_write(page.into()))?;
+            for (message, author) in messages.into_iter().zip(authors) {
                 values.extend(message.annotation().map(|annotation| Value {
                     seq: message.seq,
-                    slot: (annotation.name, message.is_private),
+                    slot: (
+                        Annotator::of(&message, author),
+                        annotation.name,
+                        message.is_private,
+                    ),
                 }));
             }
             tokio::task::coop::consume_budget().await;

@@ -86,12 +86,17 @@ impl Plan {
                 Target::Tenant => matches!(op, Op::Days),
                 Target::Chat(_) => true,
                 Target::Person(_) if !reuses_name => !is_of_family(op.stores()),
-                // The new key is another person until the cancellation, and the stricter decisions then bind both. A
-                // call that permits more therefore does not reach the former key, and a completion is not shared.
+                // The new key is another person until the cancellation, so no call on it can depend on what the former
+                // key has, as a consent, a resumption or a link does.
                 Target::Person(_) => {
                     let carries_over = matches!(
                         op,
-                        Op::Write(_) | Op::Withdraw(_) | Op::Object(..) | Op::Restrict(_) | Op::Hold(_)
+                        Op::Write(_)
+                            | Op::Withdraw(_)
+                            | Op::Object(..)
+                            | Op::Complete(..)
+                            | Op::Restrict(_)
+                            | Op::Hold(_)
                     );
                     carries_over || !is_of_family(op.people())
                 }
