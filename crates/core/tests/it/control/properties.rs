@@ -82,6 +82,15 @@ proptest! {
             let (Command::CreateKeys { time, keys }, Reply::Keys(outcomes)) = (command, reply(&answer)) else {
                 continue;
             };
+            // By design, a person who is followed by their conversation gets no key if that gets none.
+            let is_refused_pair = |(pair, outcome): (&[NewKey<'_>], &control::KeyOutcome)| {
+                pair[1].parent == Some(pair[0].kid)
+                    && pair[1].kind == KeyKind::Conv.tag()
+                    && *outcome != control::KeyOutcome::Created
+            };
+            if keys.windows(2).zip(&outcomes).any(is_refused_pair) {
+                continue;
+            }
             let single_key_command = |key: &NewKey<'static>| Command::CreateKeys { time: *time, keys: vec![key.clone()] };
             let each: Vec<_> = keys.iter().map(single_key_command).collect();
             let answers = run(&ControlMachine, &mut one_by_one, &encoded(&each), 1);
