@@ -47,12 +47,29 @@ pub(super) fn after_link(family: &mut Family, settings: &Settings, joining: &[Ki
     }
 }
 
+/// The two keys of a reference that was reused during an erasure.
+#[derive(Clone, Copy)]
+pub(super) struct Reuse<'a> {
+    pub(super) earlier: Kid,
+    pub(super) newer: Kid,
+    /// The newer key, and the visitors that were linked to it meanwhile.
+    pub(super) linked_to_newer: &'a [Kid],
+}
+
 /// Gives the keys of one reference what it would have without the erasure that parted them: a later start replaces an
-/// end, and a completion binds all.
-pub(super) fn after_reuse(family: &mut Family, settings: &Settings, now: Option<Timestamp>) {
+/// end, and a completion binds both. As after any link, it does not bind the visitors who have joined since.
+pub(super) fn after_reuse(
+    family: &mut Family,
+    settings: &Settings,
+    reuse: Reuse<'_>,
+    now: Option<Timestamp>,
+) {
     let entries = |family: &Family| {
-        let all = family.members.iter().flat_map(|member| &member.status.purposes);
-        Vec::from_iter(all.cloned())
+        let named = family
+            .members
+            .iter()
+            .filter(|it| [reuse.earlier, reuse.newer].contains(&it.kid));
+        Vec::from_iter(named.flat_map(|member| &member.status.purposes).cloned())
     };
     let starts = entries(family).into_iter().filter(|it| is_start(settings, it));
     for start in starts.filter_map(|entry| entry.decision) {
@@ -69,12 +86,20 @@ pub(super) fn after_reuse(family: &mut Family, settings: &Settings, now: Option<
     }
     let decisions = entries(family).into_iter().filter_map(|entry| entry.decision);
     for completion in decisions.filter(|it| it.state() == PurposeState::Completed) {
+        let is_completed = |kid| {
+            let member = family.members.iter().find(|it| it.kid == kid);
+            member.is_some_and(|it| it.state(&completion.purpose) == PurposeState::Completed)
+        };
+        // The earlier key's visitors have what was decided for it already.
+        let was_shared = is_completed(reuse.earlier);
+        let is_bound =
+            |kid: &Kid| *kid == reuse.newer || !(was_shared || reuse.linked_to_newer.contains(kid));
         // The cleanup erases conversations from before this time.
         let completion = PurposeDecision {
             time: now,
             ..completion
         };
-        for member in &mut family.members {
+        for member in family.members.iter_mut().filter(|it| is_bound(&it.kid)) {
             if !permit::blocks(member.state(&completion.purpose)) {
                 member.decide(&completion);
             }

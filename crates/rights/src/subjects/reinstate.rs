@@ -407,9 +407,15 @@ impl RightsService {
                 visitor.status.person = person.0.to_vec().into();
             }
             if person == own {
+                let reuse = latest::Reuse {
+                    earlier: own,
+                    newer: other,
+                    linked_to_newer: &links,
+                };
                 latest::after_reuse(
                     &mut family,
                     &self.gate.rules(tenant)?.settings,
+                    reuse,
                     self.context.now(),
                 );
             }
