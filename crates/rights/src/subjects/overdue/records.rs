@@ -9,8 +9,10 @@ use eunoe_core::data::VersionsUnderKey;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_proto::policy::Purpose;
 use eunoe_proto::record::{ExpiredAttributes, Job};
-use eunoe_types::{Kid, TenantId};
+use eunoe_types::{Fault, Kid, TenantId};
 use futures::future::try_join_all;
+use prost::Message as _;
+use prost::bytes::Bytes;
 
 use crate::stored::{fence_of, stored_kid};
 use crate::subjects::RightsService;
@@ -109,6 +111,7 @@ impl RightsService {
                 person: name.owner.0.to_vec().into(),
                 purpose: purpose.name.clone(),
             };
+            let expired = Bytes::from(expired.encode_to_vec());
             let note = |job: &mut Job| {
                 let known = &mut reinstatement_of(job, &tenant_id).expired;
                 known.extend((!known.contains(&expired)).then(|| expired.clone()));
@@ -123,10 +126,12 @@ impl RightsService {
         &self,
         tenant_id: &TenantId,
         tenant: Kid,
-        missed: &[ExpiredAttributes],
+        missed: &[Bytes],
     ) -> ApiResult<()> {
         let rules = self.gate.rules(tenant)?;
-        for expired in missed {
+        for encoded in missed {
+            let expired = ExpiredAttributes::decode(&encoded[..])
+                .map_err(|_| Fault::broken("a job's expired attributes do not decode"))?;
             let person = stored_kid(&expired.person)?;
             if let Some(purpose) = rules.purpose(&expired.purpose)
                 && self.context.groups.is_in_use(person)?
