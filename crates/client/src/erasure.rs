@@ -45,6 +45,9 @@ pub struct RequestedErasure {
     pub linked_tickets: Vec<String>,
     /// For a tenant: its recipients, which the controller must notify.
     pub recipients: Vec<String>,
+    /// If the erasure is that of the whole tenant: the ticket for the request's own erasure, which starts when that is
+    /// cancelled.
+    pub ticket_after_cancellation: Option<String>,
 }
 
 /// The result of [`Erasures::wait_for`].
@@ -94,6 +97,8 @@ impl<'a> Erasures<'a> {
             shared_conversations: reply.shared_conversations,
             linked_tickets: reply.linked_tickets,
             recipients: reply.recipients,
+            ticket_after_cancellation: Some(reply.ticket_after_cancellation)
+                .filter(|ticket| !ticket.is_empty()),
         })
     }
 

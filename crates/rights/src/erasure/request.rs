@@ -103,6 +103,8 @@ pub struct ErasureResponse {
     /// The ticket with which the requester opens the receipt's commitment (docs/design/erasure.md#receipts).
     /// `None` if the request did not give the target's name or the key is erased.
     pub ticket: Option<Ticket>,
+    /// If the erasure is that of the tenant: the ticket for the request's own erasure, which follows a cancellation.
+    pub ticket_after_cancellation: Option<Ticket>,
     /// For a person: those of their linked visitors.
     pub linked_tickets: Vec<Ticket>,
     /// For a tenant: the recipients that no outbox will notify.
@@ -147,16 +149,16 @@ impl ErasureService {
         match reply {
             Reply::Erasure { id, created } => {
                 let view = self.confirm_fence(&id, started).await?;
-                // A tenant's receipt is about nobody, so the tickets are for the erasure that follows a cancellation.
-                let id = match view.row.target == view.row.tenant && order.cause == Cause::Request {
-                    true => self.rights.id_after_cancellation(&order.request)?.unwrap_or(id),
-                    false => id,
+                let later_id = match view.row.target == view.row.tenant && order.cause == Cause::Request {
+                    true => self.rights.id_after_cancellation(&order.request)?,
+                    false => None,
                 };
-                let ticket = opening.and_then(|opening| opening.ticket(&id));
+                let ticket_of = |id: &ErasureId| opening.as_ref()?.ticket(id);
                 Ok(ErasureResponse {
                     view,
                     created,
-                    ticket,
+                    ticket: ticket_of(&id),
+                    ticket_after_cancellation: later_id.as_ref().and_then(ticket_of),
                     linked_tickets: linked.iter().filter_map(|it| it.ticket(&id)).collect(),
                     recipients,
                     // The count includes conversations in which only a private note names the person.

@@ -70,6 +70,10 @@ impl Erasures {
             shared_conversations: requested.coverage.map_or(0, |it| it.shared),
             linked_tickets: requested.linked_tickets.iter().map(ToString::to_string).collect(),
             recipients: requested.recipients,
+            ticket_after_cancellation: requested
+                .ticket_after_cancellation
+                .map(|ticket| ticket.to_string())
+                .unwrap_or_default(),
         })
     }
 

@@ -160,15 +160,10 @@ fn a_request_survives_the_cancellation_of_its_tenants_erasure() {
         shop.assert_texts(&anna, &["ERASED"]).await;
         shop.assert_texts(&bert, &["ERASED"]).await;
         shop.assert_texts(&cleo, &["help"]).await;
-        let ticket: Value =
-            serde_json::from_slice(&std::fs::read(cluster.dir().join("anna.json")).unwrap()).unwrap();
-        let own = shop
-            .run(&format!("erasure show {}", string(&ticket, "request")))
-            .await;
-        assert_eq!(
-            (&own["kind"], &own["state"]),
-            (&json!("SUBJECT"), &json!("FENCED"))
-        );
+        let own = shop.run("subject erase anna --ticket own.json").await;
+        assert_ne!(own["request"], erasure["request"]);
+        let ticket = |file: &str| std::fs::read(cluster.dir().join(file)).unwrap();
+        assert_eq!(ticket("anna.json.if-cancelled"), ticket("own.json"));
     });
 }
 

@@ -110,7 +110,10 @@ async fn run(
         .ticket
         .as_deref()
         .map(|path| save_linked(path, &requested.linked_tickets));
-    let saved = saved.and(linked.unwrap_or(Ok(())));
+    let mut saved = saved.and(linked.unwrap_or(Ok(())));
+    if let (Some(path), Some(ticket)) = (&options.ticket, &requested.ticket_after_cancellation) {
+        saved = saved.and(save_later_ticket(global, path, ticket));
+    }
     let erasures = client
         .erasures()
         .with_ticket(requested.ticket.unwrap_or_default());
@@ -167,6 +170,19 @@ fn save_ticket(
              conversation was identified by --id",
         )),
     }
+}
+
+/// Saves the ticket for the erasure that a request becomes if the erasure of its tenant is cancelled.
+fn save_later_ticket(global: &Global, path: &Path, ticket: &str) -> Result<(), Failure> {
+    let path = path.with_added_extension("if-cancelled");
+    files::write(&path, ticket, Access::Private)?;
+    let warning = format!(
+        "the whole tenant is being erased; if that is cancelled, this request starts as its own erasure, whose \
+         ticket is in {}",
+        path.display()
+    );
+    output::warn(global.output, &warning);
+    Ok(())
 }
 
 /// Saves the tickets of linked visitors under the person's file name with a number, and overwrites no file.
