@@ -5,8 +5,10 @@ use std::collections::BTreeSet;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::Groups;
 use eunoe_core::control;
-use eunoe_core::data::{KeyCounts, KeysAfter};
-use eunoe_types::{ConversationId, Kid};
+use eunoe_core::data::{KeyCounts, KeysAfter, RecordsUnder};
+use eunoe_types::{ConversationId, Kid, limits};
+
+use super::naming::details_name;
 
 /// The error for a change that a legal hold prevents.
 pub fn legal_hold(message: &'static str) -> ApiError {
@@ -38,7 +40,7 @@ pub async fn is_held(groups: &Groups, tenant: Kid, id: &ConversationId) -> ApiRe
     Ok(false)
 }
 
-/// Returns a conversation's own key, its participants' and those of its content.
+/// Returns a conversation's own key, its participants', and those of its content, labels, fields and title.
 pub async fn keys_of(groups: &Groups, id: &ConversationId) -> ApiResult<BTreeSet<Kid>> {
     let mut kids = BTreeSet::from([id.kid()]);
     let mut known = Some(KeyCounts::default());
@@ -49,5 +51,23 @@ pub async fn keys_of(groups: &Groups, id: &ConversationId) -> ApiResult<BTreeSet
         kids.extend(sets.flat_map(|set| set.refs.as_slice()).map(|key| key.kid));
         known = keys.has_more.then_some(keys.next);
     }
-    Ok(kids)
+    // A label has its purpose key even if no message has it any more.
+    let mut after = None;
+    loop {
+        let query = RecordsUnder {
+            prefix: details_name(id),
+            after,
+            rows: limits::PAGE_MAX,
+        };
+        let mut page = groups.of(id).ask(query).await?;
+        kids.extend(
+            page.iter()
+                .flat_map(|(_, row)| row.sealed.refs.owners())
+                .map(|key| key.kid),
+        );
+        match page.pop() {
+            Some((last, _)) => after = Some(last),
+            None => return Ok(kids),
+        }
+    }
 }

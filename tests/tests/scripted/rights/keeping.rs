@@ -243,3 +243,20 @@ fn a_recipient_hears_of_an_expired_attribute() {
         });
     }
 }
+
+#[test]
+fn a_hold_keeps_a_label_whose_purpose_key_no_message_has() {
+    run_with(Setup::one_node(), async |cluster| {
+        let shop = &Tenant::with_policy(cluster, "labelled").await;
+        shop.consent("anna").await;
+        shop.chat("anna").await;
+        shop.run(&hold("anna")).await;
+        shop.run("conversation update --ref anna --purpose marketing --label evidence")
+            .await;
+        let withdrawn = shop.run("consent withdraw anna --purpose marketing").await;
+        assert_eq!(
+            (&withdrawn["erasures"], &withdrawn["pending"]),
+            (&json!([]), &json!(true))
+        );
+    });
+}
