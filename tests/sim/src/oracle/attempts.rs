@@ -125,7 +125,35 @@ fn requested(history: &History) -> Vec<(Option<ErasureNo>, Attempt<'_>)> {
             }
         }
     }
-    all.into_iter().map(|(_, id, attempt)| (id, attempt)).collect()
+    let mut all = Vec::from_iter(all.into_iter().map(|(_, id, attempt)| (id, attempt)));
+    all.extend(outlasting(history, &all));
+    all
+}
+
+/// The requests that the erasure of their tenant has answered. If that is cancelled, each starts as an erasure of its
+/// own, without a response to mark it.
+fn outlasting<'h>(
+    history: &'h History,
+    all: &[(Option<ErasureNo>, Attempt<'h>)],
+) -> Vec<(Option<ErasureNo>, Attempt<'h>)> {
+    let is_tenant = |target| matches!(target, Target::Tenant(_));
+    let is_of_tenant = |id| {
+        all.iter()
+            .any(|(known, it)| *known == Some(id) && is_tenant(it.target))
+    };
+    let own_erasure = |call: &'h Call| {
+        let target = erase_of(&call.operation)?.target;
+        let (id, _) = reported_state(call)?;
+        let attempt = Attempt {
+            target,
+            requested: call,
+            fenced: None,
+            cancelling: None,
+            cancelled: None,
+        };
+        (!is_tenant(target) && is_of_tenant(id)).then_some((None, attempt))
+    };
+    history.calls().iter().filter_map(own_erasure).collect()
 }
 
 /// What an operation requests to erase. Expired data may be erased at any later time, without a response to
