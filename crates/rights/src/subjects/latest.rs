@@ -71,7 +71,16 @@ pub(super) fn after_reuse(
             .filter(|it| [reuse.earlier, reuse.newer].contains(&it.kid));
         Vec::from_iter(named.flat_map(|member| &member.status.purposes).cloned())
     };
-    let starts = entries(family).into_iter().filter(|it| is_start(settings, it));
+    // A page that reloads during the erasure repeats its start, which the new key takes for a first consent.
+    let named = entries(family);
+    let is_reload = |entry: &PurposeStatus| {
+        let ended = || named.iter().filter(|it| permit::ends(permit::state(it)));
+        let is_repeated = |start: &u64| ended().any(|it| it.starts.contains(start));
+        !entry.starts.is_empty() && entry.starts.iter().all(is_repeated)
+    };
+    let starts = entries(family)
+        .into_iter()
+        .filter(|it| is_start(settings, it) && !is_reload(it));
     for start in starts.filter_map(|entry| entry.decision) {
         // The controller's resumption does not replace a person's own decision.
         let is_replaced = |entry: &PurposeStatus| {

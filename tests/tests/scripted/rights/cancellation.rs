@@ -4,7 +4,7 @@ use eunoe_tests::wait::until_true;
 use serde_json::{Value, json};
 
 use crate::cluster::run;
-use crate::common::rights::hold;
+use crate::common::rights::{hold, start_of};
 use crate::common::scenario::string;
 use crate::common::tenant::Tenant;
 use crate::rights::answering::{open, steps};
@@ -235,5 +235,21 @@ fn a_lifted_restriction_does_not_return_with_a_cancellation() {
             assert_eq!(shop.run("subject show anna").await["restricted"], false);
             shop.assert_texts(&older, &["help"]).await;
         }
+    });
+}
+
+#[test]
+fn a_reload_during_the_erasure_undoes_no_withdrawal() {
+    run(async |cluster| {
+        let shop = Tenant::with_policy(cluster, "cancel-reload").await;
+        let client = cluster.client_of(1, shop.name).await;
+        client.start_conversation(start_of("anna")).await.unwrap();
+        shop.run("consent withdraw visitor/anna --purpose marketing")
+            .await;
+        let cancel = fence(&shop, "subject erase visitor/anna").await;
+        client.start_conversation(start_of("anna")).await.unwrap();
+        shop.run(&cancel).await;
+        let create = "conversation create --ref offers --visitor visitor/anna --purpose marketing";
+        shop.assert_refused(create, "PURPOSE_ENDED").await;
     });
 }
