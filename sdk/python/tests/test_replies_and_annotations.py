@@ -61,7 +61,7 @@ def test_the_history_has_the_replies_and_annotations_of_the_nodes_views(context,
             call()
 
     client.redact(chat, first["annotations"][-1]["seq"], WITHDRAWN, purpose="support")
-    assert values(opened.history()[0]) == values(opened.roots()[0]) == ["down", "public", "private"]
+    assert values(opened.history()[0]) == values(opened.roots()[0]) == ["public", "private"]
     with pytest.raises(errors.FailedPreconditionError, match="PARENT_NESTED"):
         opened.send("nested", parent_id=reply)
     with pytest.raises(errors.NotFoundError):
@@ -93,7 +93,7 @@ def test_only_the_event_annotation_has_annotations(context, client, chat, connec
     until_values(seen, [["up"], []])
     assert seen.view[-1]["messages"] == opened.history()
     client.redact(chat, newest["seq"], WITHDRAWN, purpose="support")
-    until_values(seen, [["down"], []])
+    until_values(seen, [[], []])
     opened.end()
     seen.until(lambda: seen.closed)
     assert texts(seen.message) == texts(opened.follow()) == ["1", "2"]

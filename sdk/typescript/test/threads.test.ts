@@ -36,7 +36,7 @@ test("the history, the view and the node's pages agree on replies and annotation
 
   const message = { case: "seq", value: BigInt((await desk.thread(root.id))[0]!.annotations![1]!.seq) } as const;
   await platform.chat.redactMessage({ conversation: sdk.byId(chat.id), purpose, message, reason: sdk.RedactionReason.OTHER });
-  const redacted = await until((it) => shown(it.messages)[1] === "answer vote=down seen=yes");
+  const redacted = await until((it) => shown(it.messages)[1] === "answer seen=yes");
   assert.deepEqual(await chat.thread(root.id), [redacted.messages[1]]);
   chat.stop();
 });
