@@ -83,10 +83,10 @@ proptest! {
                 continue;
             };
             // By design, a person who is followed by their conversation gets no key if that gets none.
-            let is_refused_pair = |(pair, outcome): (&[NewKey<'_>], &control::KeyOutcome)| {
+            let is_refused_pair = |(pair, outcome): (&[NewKey<'_>], &KeyOutcome)| {
                 pair[1].parent == Some(pair[0].kid)
                     && pair[1].kind == KeyKind::Conv.tag()
-                    && *outcome != control::KeyOutcome::Created
+                    && *outcome != KeyOutcome::Created
             };
             if keys.windows(2).zip(&outcomes).any(is_refused_pair) {
                 continue;
