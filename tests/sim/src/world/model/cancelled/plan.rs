@@ -59,14 +59,26 @@ impl Plan {
             1..5 => Target::Chat(earlier[random.random_range(0..earlier.len())]),
             _ => Target::Person(random.random_range(0..PEOPLE)),
         };
+        let mut has_retention = random.random_ratio(1, 3);
+        // Random calls rarely leave the target restricted while its data expires.
+        if let Target::Person(who) = target
+            && start > PEOPLE
+            && random.random_ratio(1, 3)
+        {
+            calls.insert(start - 1, (By::Dpo, Op::Restrict(who)));
+            has_retention = true;
+        }
+        let first_write = calls
+            .range(waits_during.clone())
+            .find(|(_, (_, op))| matches!(op, Op::Write(_)));
+        let first_write = first_write.map(|(number, _)| *number);
         let reuses_name = random.random_ratio(1, 3);
-        let first_write = writes(waits_during.clone()).first().copied();
         let mut plan = Self {
             calls,
             target,
             takes_reference: first_write.filter(|_| reuses_name && matches!(target, Target::Chat(_))),
             waits_during,
-            has_retention: random.random_ratio(1, 3),
+            has_retention,
         };
         plan.fit_to_target(reuses_name);
         plan.leave_out_late_protection();
