@@ -114,7 +114,7 @@ def test_the_view_reads_past_pages_that_have_only_annotations(context, client, c
 
 def test_a_visitor_rates_after_closing(person, connect, monkeypatch):
     for flavour in ("aio", "sync"):
-        monkeypatch.setattr(f"eunoe.{flavour}._hub._CLOSED_POLL_SECONDS", 3_600)
+        monkeypatch.setattr(f"eunoe.{flavour}._subscription._CLOSED_POLL_SECONDS", 3_600)
     chat = connect(person("subject", "visitor/1", agent="agent/1")).conversation(name="help", **START)
     desk = connect(person("agent", "agent/1")).conversation(id=chat.id, purpose="support")
     desk.send("note", private=True)

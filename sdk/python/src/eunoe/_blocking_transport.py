@@ -1,5 +1,6 @@
 """Single attempts over `grpc`. `_asyncio_transport` has the same interface."""
 
+import contextvars
 import math
 import queue
 import threading
@@ -26,7 +27,8 @@ Item = TypeVar("Item")
 
 
 def spawn(work: Callable[[], None], name: str = "eunoe-handler") -> None:
-    threading.Thread(target=work, name=name, daemon=True).start()
+    """Like an asyncio task, the thread gets its creator's context variables, which a token function may read."""
+    threading.Thread(target=contextvars.copy_context().run, args=[work], name=name, daemon=True).start()
 
 
 def call_back(handler: Callable[[Any], object], value: object) -> None:

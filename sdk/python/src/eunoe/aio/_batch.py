@@ -13,6 +13,7 @@ _APPEND_MESSAGES = _method.Method("/eunoe.chat.v1.ChatService/AppendMessages", t
 
 
 async def append_many(calls: Calls, messages: Iterable[types.MessageInput]) -> list[types.Ack | EunoeError]:
+    calls = calls.bound()
     inputs = _method.completed(types.AppendMessagesRequest(messages=messages), calls.tenant).messages
     results: dict[int, types.Ack | EunoeError] = {}
     maybe_stored: set[int] = set()

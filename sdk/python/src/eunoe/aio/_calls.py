@@ -1,13 +1,16 @@
 """Tries a call on one node after another, until it succeeds, is rejected or times out."""
 
+import copy
 from collections.abc import AsyncIterator
-from typing import Any
+from typing import Any, Self
 
 from google.protobuf.message import Message
 
 from .. import _method, errors, types
 from .._asyncio_transport import sleep
+from .._credentials import Metadata
 from .._method import Method, Response
+from .._person import PERSON_CHANGED, Binding
 from .._retry import Attempts
 from .._upload import Upload
 from ..context import Context
@@ -29,36 +32,56 @@ _REFUSALS = ("ALREADY_EXISTS", "DATA_LOSS", "FAILED_PRECONDITION", "INVALID_ARGU
 
 class Calls:
     def __init__(self, context: Context) -> None:
-        self.tenant, self.timeouts = context.tenant, context.timeouts
+        self.tenant = context.tenant
+        self.timeouts = context.timeouts
         self.pool = Pool(context)
         self._has_token = context.token is not None
         self._token_can_change = self._has_token and not isinstance(context.token, str)
-        self._stores_notes = self._stores_threads = False
+        self._binding: Binding | None = None
+        # The versions that the cluster is known to have reached. A cluster's version never decreases.
+        self._reached: set[int] = set()
+
+    def bound(self) -> Self:
+        """Returns calls on the same connections that all act as one person: the one whom their first token names."""
+        if self._binding is not None or not self._token_can_change:
+            return self
+        bound = copy.copy(self)
+        bound._binding = Binding()
+        return bound
+
+    def token(self) -> Metadata:
+        """Returns the token for one attempt."""
+        metadata = self.pool.token()
+        if self._binding is not None:
+            self._binding.admit(metadata)
+        return metadata
 
     def is_temporary(self, error: EunoeError) -> bool:
         """Whether the same read may succeed later, so that a reader without a deadline waits."""
         if error.retryable:
             return True
         if isinstance(error, errors.UnauthenticatedError):
-            return self._token_can_change
+            return self._token_can_change and error.reason != PERSON_CHANGED
         if error.from_node:
             return error.code not in _REFUSALS
         # A proxy without a backend may answer with any status.
         return not isinstance(error, FailedPreconditionError | errors.InvalidArgumentError)
 
     async def unary(self, method: Method[Response], request: Message, attempts: Attempts | None = None) -> Response:
+        calls = self.bound()
         request = _method.completed(request, self.tenant)
         if _method.needs_threads(request):
-            await self._require_threads()
+            await calls._require_threads()
         for message in _method.messages_of(request):
             if message.private or message.HasField("time"):
-                await self._require_notes(message.purpose)
+                await calls._require_notes(message.purpose)
         attempts = attempts or Attempts(self.timeouts.call, _method.request_id_of(request))
-        shard, avoid = _method.shard_of(request), None
+        shard = _method.shard_of(request)
+        avoid = None
         while True:
             connection = None
             try:
-                connection = await self.pool.checkout(attempts, shard, avoid)
+                connection = await self.pool.checkout(attempts, shard, avoid, calls.token)
                 timeout = attempts.time_left(self.timeouts.attempt)
                 response, headers = await connection.channel.unary(method, request, connection.metadata, timeout)
             except EunoeError as error:
@@ -71,9 +94,10 @@ class Calls:
             return response
 
     async def pages(self, method: Method[Response], request: Message) -> AsyncIterator[Response]:
+        calls = self.bound()
         following: Any = _method.completed(request, self.tenant)
         while True:
-            page: Any = await self.unary(method, following)
+            page: Any = await calls.unary(method, following)
             following.page_token = page.next_page_token
             yield page
             if not following.page_token:
@@ -81,13 +105,17 @@ class Calls:
 
     async def upload(self, header: types.AttachmentHeader, content: bytes) -> str:
         header = _method.completed(header, self.tenant)
-        attempts, avoid, furthest = Attempts(self.timeouts.call, header.request_id), None, 0
+        calls = self.bound()
+        attempts = Attempts(self.timeouts.call, header.request_id)
+        avoid = None
+        furthest = 0
         while True:
-            connection, upload = None, Upload(header, content)
+            connection = None
+            upload = Upload(header, content)
             try:
-                connection = await self.pool.checkout(attempts, _method.shard_of(header), avoid)
-                channel, timeout = connection.channel, self.timeouts.attempt
-                response = await channel.upload(_PUT_ATTACHMENT, upload, connection.metadata, timeout)
+                connection = await self.pool.checkout(attempts, _method.shard_of(header), avoid, calls.token)
+                timeout = self.timeouts.attempt
+                response = await connection.channel.upload(_PUT_ATTACHMENT, upload, connection.metadata, timeout)
                 return response.attachment_id
             except EunoeError as error:
                 avoid = self.pool.report(connection, error)
@@ -102,7 +130,7 @@ class Calls:
 
     async def _require_threads(self) -> None:
         """Fails if the cluster is too old. It would store a reply as a root, and list all messages as a thread."""
-        if self._stores_threads:
+        if _THREADS_VERSION in self._reached:
             return
         try:
             version = (await self.unary(_DESCRIBE_CALLER, types.DescribeCallerRequest())).cluster_version
@@ -115,11 +143,11 @@ class Calls:
         if version < _THREADS_VERSION:
             problem = "the cluster has no replies or annotations until it is fully upgraded"
             raise FailedPreconditionError("UPGRADE_UNDER_WAY", problem)
-        self._stores_threads = True
+        self._reached.add(_THREADS_VERSION)
 
     async def _require_notes(self, purpose: str) -> None:
         """Fails if the cluster is too old. It would ignore the fields, and show a private note to the visitor."""
-        if self._stores_notes:
+        if _NOTES_VERSION in self._reached:
             return
         try:
             is_upgraded = await self._is_upgraded(purpose)
@@ -130,8 +158,7 @@ class Calls:
         if not is_upgraded:
             problem = "the cluster cannot store times or private notes until it is fully upgraded"
             raise FailedPreconditionError("UPGRADE_UNDER_WAY", problem)
-        # A cluster's version never decreases.
-        self._stores_notes = True
+        self._reached.add(_NOTES_VERSION)
 
     async def _is_upgraded(self, purpose: str) -> bool:
         try:

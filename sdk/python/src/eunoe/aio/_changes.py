@@ -8,7 +8,7 @@ from .. import plain, types
 from .._asyncio_transport import sleep
 from ..content import name_of
 from ..errors import EunoeError, InvalidArgumentError, NotFoundError
-from ._base import Base
+from ._base import Base, as_one_person
 from ._streams import HeadWatch
 
 # The key of the stream's position. The others are the ids of conversations.
@@ -41,17 +41,18 @@ class Changes(Base):
         """
         if not purpose:
             raise InvalidArgumentError("INVALID_ARGUMENT", "changes need a purpose", field="purpose")
+        client = as_one_person(self)
         while True:
             saved = _saved(positions, _STREAM, r"\d{1,14} \S+")
             since, _, position = saved.partition(" ")
             selection = types.InboxFilter(purpose=purpose)
             request = types.WatchInboxRequest(filter=selection, position=position, heads_only=True)
             try:
-                async with HeadWatch(self._calls, request) as watch:
+                async with HeadWatch(client._calls, request) as watch:
                     async for response in watch:
                         since = since or str(response.time.ToMilliseconds() - _SKEW_MS)
                         for head in response.heads:
-                            async for change in self._unhandled(head, purpose, positions, int(since)):
+                            async for change in client._unhandled(head, purpose, positions, int(since)):
                                 if annotations or change["message"]["annotation"] is None:
                                     yield change
                         for erased in response.erased_ids:

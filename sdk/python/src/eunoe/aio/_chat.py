@@ -7,7 +7,7 @@ from .. import content, types
 from ..content import Conversation, name_of
 from ..errors import EunoeError, InvalidArgumentError
 from . import _batch
-from ._base import Base
+from ._base import Base, as_one_person
 from ._streams import Download, Tail
 
 
@@ -121,13 +121,14 @@ class Chat(Base):
         """Follows a conversation after a sequence number, after a position, or from the time of this call."""
         if after_seq is not None and position is not None:
             raise InvalidArgumentError("INVALID_ARGUMENT", "give either after_seq or position", field="position")
+        client = as_one_person(self)
         if after_seq is None and position is None:
             # If the node resolved "now", reconnecting before the first event would move the start.
-            after_seq = (await self.get_conversation(conversation, purpose=purpose)).head_seq
+            after_seq = (await client.get_conversation(conversation, purpose=purpose)).head_seq
         request = types.TailConversationRequest(
             conversation=name_of(conversation), purpose=purpose, after_seq=after_seq, position=position
         )
-        return Tail(self._calls, request)
+        return Tail(client._calls, request)
 
     async def edit(
         self,

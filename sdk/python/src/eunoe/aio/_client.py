@@ -12,7 +12,7 @@ class Client(Conversations, Changes, Rights):
 
     async def close(self) -> None:
         """Closes the connections. Calls and streams in progress fail with the reason `CLIENT_CLOSED`."""
-        self._hub.close()
+        self._hubs.close()
         await self._calls.pool.close()
 
     async def __aenter__(self) -> Self:

@@ -8,11 +8,12 @@ from typing import Any, Literal, Self, overload
 from .. import content, plain, types
 from .._fold import fold
 from ..errors import EunoeError, InvalidArgumentError
+from ._base import as_one_person
 from ._chat import Chat
 from ._desk import Desk
 from ._erasure import Erasures
 from ._feed import EVENTS, Feed
-from ._hub import Hub, Subscription
+from ._subscription import Subscription
 
 VISITOR = types.ParticipantKind.PARTICIPANT_KIND_VISITOR
 
@@ -29,13 +30,15 @@ class Conversation:
     """The result of `Client.conversation`. Its methods return the dictionaries of `eunoe.plain`."""
 
     def __init__(
-        self, client: Parts, hub: Hub, found: types.Conversation, purpose: str, author: types.Participant | None
+        self, client: Parts, found: types.Conversation, purpose: str, author: types.Participant | None
     ) -> None:
         self.id = found.id
-        self._client, self._purpose, self._author = client, purpose, author
+        self._client = client
+        self._purpose = purpose
+        self._author = author
         people = [author] if author is not None and author.kind == VISITOR else found.participants
         self._visitors = [person.subject for person in people if person.kind == VISITOR]
-        self._hub, self._feed = hub, Feed(client, hub, found.id, purpose)
+        self._feed = Feed(client, found.id, purpose)
         self._followers: weakref.WeakSet[Subscription] = weakref.WeakSet()
         self._closed = False
 
@@ -68,13 +71,14 @@ class Conversation:
             parent_message_id=parent_id,
             request_id=request_id,
         )
+        client = as_one_person(self._client)
         try:
             for number, file in enumerate(files):
-                stored = await self._client.upload(
+                stored = await client.upload(
                     self.id, self._author, file.data, purpose=self._purpose, request_id=f"{request_id}/{number}"
                 )
                 message.parts.append(content.attachment(stored, file.name, file.content_type))
-            response = await self._client.services.chat.append_message(types.AppendMessageRequest(message=message))
+            response = await client.services.chat.append_message(types.AppendMessageRequest(message=message))
         except EunoeError as error:
             error.request_id = request_id
             raise
@@ -121,9 +125,7 @@ class Conversation:
 
         It leaves annotations out. Temporary failures are retried without a deadline.
         """
-        name = content.name_of(self.id)
-        request = types.TailConversationRequest(conversation=name, purpose=self._purpose, after_seq=after_seq)
-        self._followers.add(subscription := Subscription(self._hub, request))
+        self._followers.add(subscription := self._feed.subscribe(after_seq))
         try:
             while not self._closed:
                 if (event := await subscription.next()) is None:

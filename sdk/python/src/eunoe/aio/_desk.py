@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 
 from .. import types
 from ..content import Conversation, name_of, strings
-from ._base import Base
+from ._base import Base, as_one_person
 from ._streams import InboxWatch
 
 
@@ -18,10 +18,11 @@ class Desk(Base):
 
     async def watch_inbox(self, selection: types.InboxFilter, *, position: str | None = None) -> InboxWatch:
         """Follows an inbox from a position, or from the time of this call. To miss nothing, list it afterwards."""
+        client = as_one_person(self)
         if not position:
             first = types.ListInboxRequest(filter=selection, page_size=1)
-            position = (await self.services.desk.list_inbox(first)).position
-        return InboxWatch(self._calls, types.WatchInboxRequest(filter=selection, position=position))
+            position = (await client.services.desk.list_inbox(first)).position
+        return InboxWatch(client._calls, types.WatchInboxRequest(filter=selection, position=position))
 
     async def search(
         self,

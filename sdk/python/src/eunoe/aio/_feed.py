@@ -12,9 +12,10 @@ from typing import Any
 
 from .. import errors, plain, types
 from .._asyncio_transport import call_back, spawn
+from .._person import PERSON_CHANGED
 from ..errors import EunoeError
 from ._chat import Chat
-from ._hub import Hub, Subscription
+from ._subscription import Subscription
 from ._timeline import Timeline
 
 # The handlers of these end when the conversation is closed.
@@ -42,8 +43,10 @@ async def _raise(error: Exception) -> None:
 
 
 class Feed:
-    def __init__(self, client: Chat, hub: Hub, conversation_id: str, purpose: str) -> None:
-        self._client, self._hub, self._id, self._purpose = client, hub, conversation_id, purpose
+    def __init__(self, client: Chat, conversation_id: str, purpose: str) -> None:
+        self._client = client
+        self._id = conversation_id
+        self._purpose = purpose
         # It guards the listeners and whether the worker runs. The other fields belong to the worker.
         self._lock = threading.RLock()
         self._listeners: list[_Listener] = []
@@ -65,7 +68,7 @@ class Feed:
             if event in _SUBSCRIBING:
                 self._has_newcomer = True
                 if self._subscription is None:
-                    self._subscription = self._subscribe()
+                    self._subscription = self.subscribe()
                     spawn(self._run)
                 self._wake()
         return lambda: self._remove([listener])
@@ -97,9 +100,11 @@ class Feed:
         if (subscription := self._subscription) is not None:
             subscription.wake()
 
-    def _subscribe(self) -> Subscription:
-        request = types.TailConversationRequest(conversation=types.ConversationName(id=self._id), purpose=self._purpose)
-        return Subscription(self._hub, request)
+    def subscribe(self, after_seq: int | None = None) -> Subscription:
+        """Returns the events after a message, or from now."""
+        name = types.ConversationName(id=self._id)
+        request = types.TailConversationRequest(conversation=name, purpose=self._purpose, after_seq=after_seq)
+        return Subscription(self._client._hubs, self._client._calls, request)
 
     async def _run(self) -> None:
         while (subscription := self._subscription) is not None:
@@ -115,7 +120,7 @@ class Feed:
                 if not self._of(*_SUBSCRIBING):
                     self._subscription = None
                     return
-                self._subscription = self._subscribe()
+                self._subscription = self.subscribe()
 
     async def _follow(self, subscription: Subscription) -> None:
         # A page that is read after the first event leaves no gap.
@@ -159,7 +164,7 @@ class Feed:
                 if reader.is_behind:
                     await self._catch_up(reader)
         except EunoeError as error:
-            if not self._hub.calls.is_temporary(error):
+            if not self._client._calls.is_temporary(error):
                 raise
             await self._report_temporary(error)
             return False
@@ -233,7 +238,7 @@ class Feed:
 
     async def _fail(self, error: EunoeError) -> None:
         stopped = self._of(*_SUBSCRIBING)
-        if error.from_node and isinstance(error, _UNREADABLE):
+        if error.reason == PERSON_CHANGED or (error.from_node and isinstance(error, _UNREADABLE)):
             await self._show()
             await self._reset(plain.Reset(cause="gone"))
             await self._show()

@@ -1,4 +1,4 @@
-"""The one stream on which a client follows the conversations of all its conversation objects.
+"""The one stream on which a client follows the conversations of all the conversation objects of one caller.
 
 The hub distributes events, and moves the stream to a leader, where they arrive a round trip sooner. After a failure
 or a move, each subscription subscribes again from its own position.
@@ -6,16 +6,17 @@ or a move, each subscription subscribes again from its own position.
 
 import itertools
 import math
-import random
 import threading
 import time
 import weakref
 from dataclasses import dataclass, field
 from typing import Literal
 
-from .. import _method, _status, plain, types
+from .. import _method, _status, types
 from .._asyncio_transport import Queue, Stream, spawn
+from .._credentials import Metadata
 from .._method import Method
+from .._person import rights_of
 from .._retry import Attempts
 from ..errors import EunoeError, UnavailableError
 from ._calls import Calls
@@ -23,9 +24,6 @@ from ._calls import Calls
 _TAILS = Method("/eunoe.chat.v1.ChatService/TailConversations", types.TailConversationsResponse)
 # A reader with this many waiting events is unsubscribed until it has taken them, so that it delays no other.
 _BACKLOG_MAX = 1_000
-# A closed conversation has no subscription, but can still be annotated, redacted, erased or reopened.
-_CLOSED_POLL_SECONDS = 15.0
-_FAILURES_UNTIL_OFFLINE = 3
 # A review visits every subscription, so not every response starts one.
 _REVIEW_SECONDS = 1.0
 # Limits how often the stream moves, and how often a leader that refuses it is asked.
@@ -34,7 +32,7 @@ _TRIAL_PAUSE_SECONDS = 10.0
 _MARGIN = 2
 
 # After an error, `again` and the event `closed`, the queue is no longer subscribed.
-_Events = Queue[types.TailConversationResponse | EunoeError | Literal["again"]]
+Events = Queue[types.TailConversationResponse | EunoeError | Literal["again"]]
 
 
 @dataclass(repr=False)
@@ -42,7 +40,7 @@ class _Reader:
     """One subscription on one attempt at the stream."""
 
     request: types.TailConversationRequest
-    events: _Events
+    events: Events
     shard: int | None
     is_answered: bool = False
 
@@ -51,6 +49,7 @@ class _Reader:
 class _Link:
     """One attempt at the stream."""
 
+    token: Metadata
     requests: Queue[types.TailConversationsRequest] = field(default_factory=Queue)
     readers: dict[int, _Reader] = field(default_factory=dict)
     stream: Stream[types.TailConversationsResponse] | None = None
@@ -58,7 +57,7 @@ class _Link:
 
 class Hub:
     def __init__(self, calls: Calls) -> None:
-        self.calls = calls
+        self._calls = calls
         # It is never held while waiting. The collection of an abandoned iterator may enter it again.
         self._lock = threading.RLock()
         self._ids = itertools.count(1)
@@ -67,15 +66,15 @@ class Hub:
         # The shard to whose leader the stream has moved. After a failure, the nodes take turns again.
         self._guide: int | None = None
         self._review_at = -math.inf
-        self._known: weakref.WeakSet[_Events] = weakref.WeakSet()
 
-    def add(self, request: types.TailConversationRequest, events: _Events) -> int:
+    def add(self, request: types.TailConversationRequest, events: Events, token: Metadata) -> int:
+        """`token` opens the stream if there is none."""
         with self._lock:
-            self._known.add(events)
-            number, link = next(self._ids), self._link or _Link()
+            number = next(self._ids)
+            link = self._link or _Link(token)
             link.readers[number] = _Reader(request, events, _method.shard_of(request))
             subscribe = [types.Subscription(id=number, tail=request)]
-            link.requests.put(types.TailConversationsRequest(tenant=self.calls.tenant, subscribe=subscribe))
+            link.requests.put(types.TailConversationsRequest(tenant=self._calls.tenant, subscribe=subscribe))
             if link is not self._link:
                 self._link = link
                 spawn(lambda: self._run(link), "eunoe-stream")
@@ -92,8 +91,6 @@ class Hub:
 
     def close(self) -> None:
         with self._lock:
-            for events in list(self._known):
-                events.put(_status.client_closed())
             if self._link is not None:
                 self._end(self._link, _status.client_closed())
 
@@ -108,10 +105,12 @@ class Hub:
             link.requests.put(None)
 
     async def _run(self, link: _Link) -> None:
-        pool, timeouts, connection = self.calls.pool, self.calls.timeouts, None
+        pool = self._calls.pool
+        timeouts = self._calls.timeouts
+        connection = None
         cause = _status.interrupted("the node ended the stream")
         try:
-            connection = await pool.checkout(Attempts(timeouts.call), self._guide, self._avoid)
+            connection = await pool.checkout(Attempts(timeouts.call), self._guide, self._avoid, lambda: link.token)
             stream = connection.channel.duplex(_TAILS, link.requests, connection.metadata, timeouts.stream_silence)
             link.stream = stream
             while link is self._link and (response := await stream.read()) is not None:
@@ -130,7 +129,7 @@ class Hub:
 
     def _review(self, link: _Link, address: str) -> None:
         """Starts a move if another node is a clearly better place for the stream than `address`."""
-        routing = self.calls.pool.routing
+        routing = self._calls.pool.routing
         with self._lock:
             self._review_at = time.monotonic() + _REVIEW_SECONDS
             led: dict[str, list[_Reader]] = {address: []}
@@ -146,7 +145,7 @@ class Hub:
     async def _move(self, link: _Link, guide: _Reader, leader: str) -> None:
         """Events keep arriving on `link` until the leader has answered."""
         try:
-            is_served = await self._serves(leader, guide)
+            is_served = await self._serves(link, leader, guide)
         finally:
             self._review_at = time.monotonic() + _TRIAL_PAUSE_SECONDS
         with self._lock:
@@ -155,20 +154,20 @@ class Hub:
                 self._avoid = None
                 self._end(link, "again")
 
-    async def _serves(self, leader: str, reader: _Reader) -> bool:
+    async def _serves(self, link: _Link, leader: str, reader: _Reader) -> bool:
         """Subscribes on the leader until the first event, and returns whether it accepted and named no other node."""
-        pool = self.calls.pool
+        pool = self._calls.pool
         tail = types.TailConversationRequest(conversation=reader.request.conversation, purpose=reader.request.purpose)
         subscription = types.Subscription(id=1, tail=tail)
         requests: Queue[types.TailConversationsRequest] = Queue()
-        requests.put(types.TailConversationsRequest(tenant=self.calls.tenant, subscribe=[subscription]))
+        requests.put(types.TailConversationsRequest(tenant=self._calls.tenant, subscribe=[subscription]))
         requests.put(None)
         connection = None
         try:
-            connection = await pool.checkout(Attempts(self.calls.timeouts.call), reader.shard, None)
-            if connection.address != leader:
+            connection = await pool.checkout(Attempts(self._calls.timeouts.call), reader.shard, None, pool.token)
+            if connection.address != leader or rights_of(connection.metadata) != rights_of(link.token):
                 return False
-            stream = connection.channel.duplex(_TAILS, requests, connection.metadata, self.calls.timeouts.attempt)
+            stream = connection.channel.duplex(_TAILS, requests, connection.metadata, self._calls.timeouts.attempt)
             try:
                 response = await stream.read()
             finally:
@@ -185,7 +184,7 @@ class Hub:
 
     def _learn(self, reader: _Reader, leader: str) -> None:
         if reader.shard is not None:
-            self.calls.pool.routing.learn(reader.shard, leader)
+            self._calls.pool.routing.learn(reader.shard, leader)
 
     def _deliver(self, link: _Link, event: types.SubscriptionEvent, address: str) -> None:
         with self._lock:
@@ -213,76 +212,38 @@ class Hub:
                     self.remove(event.id)
 
 
-class Subscription:
-    """The events of one conversation, for one reader. Each message arrives once, whatever fails temporarily."""
+class Hubs:
+    """A client's hubs. A token function may serve several people, and none may read on the stream of another."""
 
-    def __init__(self, hub: Hub, request: types.TailConversationRequest) -> None:
-        self._hub, self._request = hub, request
-        self._events: _Events = Queue()
-        self._number = 0
-        # When to subscribe. `None` while it is subscribed.
-        self._due: float | None = 0
-        self._failures = 0
-        # Whether this client has written since it subscribed. The event `closed` may precede that write.
-        self._is_stale = False
-        self._last_seq = request.after_seq if request.HasField("after_seq") else None
-        self.state: plain.ConnectionState = "connecting"
-        self.failure: EunoeError | None = None
-        """The last temporary failure."""
+    def __init__(self, calls: Calls) -> None:
+        self._calls = calls
+        self._lock = threading.RLock()
+        self._hubs: weakref.WeakValueDictionary[bytes, Hub] = weakref.WeakValueDictionary()
+        # So a client with one caller remembers where its stream belongs while it has no subscription.
+        self._latest: Hub | None = None
+        self._known: weakref.WeakSet[Events] = weakref.WeakSet()
+        self._closed = False
 
-    async def next(self, timeout: float | None = None) -> types.TailConversationResponse | None:
-        """Returns the next event, or `None` after anything else. Raises a failure that is permanent."""
-        if self._is_stale:
-            self.hurry()
-        if self._due is not None:
-            if (left := self._due - time.monotonic()) > 0:
-                timeout = left if timeout is None else min(left, timeout)
-            elif not self._events.size():
-                self._is_stale = False
-                self._due, self._number = None, self._hub.add(self._request, self._events)
-        item = await self._events.get(timeout)
-        if isinstance(item, types.TailConversationResponse) and item.HasField("message"):
-            if self._last_seq is None or item.message.seq == self._last_seq + 1:
-                self._last_seq = item.message.seq
-            elif item.message.seq <= self._last_seq:
-                return None
-            else:
-                self.close()
-                self._events, item = Queue(), _status.interrupted("the node skipped a message")
-        if isinstance(item, types.TailConversationResponse):
-            self._failures, self.state = 0, "connected"
-            if item.position:
-                self._request.position = item.position
-            if item.HasField("closed"):
-                self._due = time.monotonic() + _CLOSED_POLL_SECONDS
-            return item
-        if isinstance(item, EunoeError):
-            self._note(item)
-        elif item == "again":
-            self._due = 0
-        return None
+    def register(self, events: Events) -> None:
+        """Makes the queue learn of the client's closing, whether or not it is subscribed then."""
+        with self._lock:
+            if self._closed:
+                raise _status.client_closed()
+            self._known.add(events)
 
-    def _note(self, error: EunoeError) -> None:
-        if not self._hub.calls.is_temporary(error):
-            raise error
-        self._failures, self.failure = self._failures + 1, error
-        self.state = "offline" if self._failures >= _FAILURES_UNTIL_OFFLINE else "connecting"
-        delay = 0.5 if self._failures > 1 else 0.05
-        self._due = time.monotonic() + (error.retry_after or 0) + delay * random.uniform(1, 2)
-
-    def hurry(self) -> None:
-        """Asks immediately whether a closed conversation has changed. Only the reader may call it."""
-        if self._due is not None and not self._failures:
-            self._due = 0
-
-    def refresh(self) -> None:
-        """Like `hurry`, but any thread may call it, and it also applies to a `closed` that has yet to arrive."""
-        self._is_stale = True
-        self.wake()
-
-    def wake(self) -> None:
-        """Makes `next` return. Any thread may call it."""
-        self._events.put(None)
+    def of(self, token: Metadata) -> Hub:
+        rights = rights_of(token)
+        with self._lock:
+            if (hub := self._hubs.get(rights)) is None:
+                hub = self._hubs[rights] = Hub(self._calls)
+            self._latest = hub
+            return hub
 
     def close(self) -> None:
-        self._hub.remove(self._number)
+        with self._lock:
+            self._closed = True
+            for events in list(self._known):
+                events.put(_status.client_closed())
+            hubs = list(self._hubs.values())
+        for hub in hubs:
+            hub.close()

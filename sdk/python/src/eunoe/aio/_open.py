@@ -7,6 +7,7 @@ from contextlib import suppress
 
 from .. import content, plain, types
 from ..errors import AlreadyExistsError, FailedPreconditionError, NotFoundError
+from ._base import as_one_person
 from ._conversation import VISITOR, Conversation, Parts, invalid
 
 
@@ -49,11 +50,14 @@ class Conversations(Parts):
             raise invalid("name", "only a visitor's conversation has a name")
         if current and author is not None and author.kind != VISITOR:
             raise invalid("author", "only a visitor has a current conversation")
+        opener = as_one_person(self)
+        # Without an author, the token says who writes, so it must keep naming this person.
+        user = opener if author is None else self
         if not (current or name or (ref and author is not None and author.kind == VISITOR)):
             if notice:
                 raise invalid("notice", "a notice needs a name, or a ref and a visitor as the author")
-            found = await self.get_conversation(id or content.by_ref(ref), purpose=purpose)
-            return Conversation(self, self._hub, found, purpose, author)
+            found = await opener.get_conversation(id or content.by_ref(ref), purpose=purpose)
+            return Conversation(user, found, purpose, author)
         if name and author is not None:
             # A node keeps the request ids of each person's token apart, but not those of the role platform.
             name = hashlib.sha256(f"{len(name)} {name} {author.subject}".encode()).hexdigest()
@@ -70,8 +74,8 @@ class Conversations(Parts):
             method=content.consent_method(method) if notice and method is not None else None,
         )
         subject = "" if author is None else author.subject
-        found = await (self._current(start, purpose, subject) if current else self._create(start, name))
-        return Conversation(self, self._hub, found, purpose, author)
+        found = await (opener._current(start, purpose, subject) if current else opener._create(start, name))
+        return Conversation(user, found, purpose, author)
 
     async def summaries(self, *, purpose: str, subject: str = "") -> AsyncIterator[plain.Summary]:
         """Yields a person's conversations with previews and unread counts, newest activity first.

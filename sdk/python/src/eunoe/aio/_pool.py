@@ -2,6 +2,7 @@
 
 import time
 import weakref
+from collections.abc import Callable
 from dataclasses import dataclass
 
 import grpc
@@ -55,7 +56,14 @@ class Pool:
         self._closed = False
         self.routing = Routing(context.endpoints)
 
-    async def checkout(self, attempts: Attempts, shard: int | None, avoid: str | None) -> Connection:
+    def token(self) -> Metadata:
+        """Returns the current token, for which it asks a token function."""
+        self._credentials.refresh()
+        return self._credentials.metadata()
+
+    async def checkout(
+        self, attempts: Attempts, shard: int | None, avoid: str | None, token: Callable[[], Metadata]
+    ) -> Connection:
         """Returns a connection to the first reachable node. A failure here has no effect."""
         self._credentials.refresh()
         failure = _status.connect_timed_out()
@@ -66,7 +74,7 @@ class Pool:
                 break
             started = time.monotonic()
             try:
-                return Connection(address, await self._connect(address, timeout), self._credentials.metadata())
+                return Connection(address, await self._connect(address, timeout), token())
             except (DeadlineExceededError, UnavailableError) as error:
                 failure = error if isinstance(error, UnavailableError) else failure
                 # A node that makes callers wait is avoided for longer than one that refuses them.

@@ -26,7 +26,8 @@ class _Source(Generic[Request, Response]):
     """Opens a stream with the current `request` whenever there is none."""
 
     def __init__(self, calls: Calls, method: Method[Response], request: Request) -> None:
-        self._calls, self._method = calls, method
+        self._calls = calls.bound()
+        self._method = method
         self.request = _method.completed(request, calls.tenant)
         self._connection: Connection | None = None
         self._stream: Stream[Response] | None = None
@@ -39,11 +40,13 @@ class _Source(Generic[Request, Response]):
 
     async def open(self) -> Stream[Response]:
         if (stream := self._stream) is None:
-            self._connection, timeouts = None, self._calls.timeouts
+            self._connection = None
+            timeouts = self._calls.timeouts
             shard = _method.shard_of(self.request)
-            connection = await self._calls.pool.checkout(Attempts(timeouts.call), shard, self._avoid)
+            connection = await self._calls.pool.checkout(Attempts(timeouts.call), shard, self._avoid, self._calls.token)
             stream = connection.channel.stream(self._method, self.request, connection.metadata, timeouts.stream_silence)
-            self._connection, self._stream = connection, stream
+            self._connection = connection
+            self._stream = stream
         return stream
 
     def mark_progress(self) -> None:
