@@ -6,7 +6,7 @@ appears in an error, or in the `repr` or `str` of a message.
 
 from . import _opaque, errors, plain, types
 from .aio import Client as AsyncClient
-from .content import File, agent, attachment, bot, by_ref, message, quote, text_of, visitor
+from .content import File, agent, attachment, bot, by_ref, data, message, quote, text_of, visitor
 from .context import Context, Timeouts
 from .errors import EunoeError, Outcome
 from .positions import file_positions
@@ -26,6 +26,7 @@ __all__ = [
     "attachment",
     "bot",
     "by_ref",
+    "data",
     "errors",
     "file_positions",
     "message",

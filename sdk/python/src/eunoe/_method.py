@@ -62,7 +62,8 @@ def shard_of(request: Message) -> int | None:
     """Returns the shard of a request that names a conversation by its id."""
     holder = next(iter(messages_of(request)), request)
     name = getattr(holder, "conversation", None)
-    conversation_id = name.id if isinstance(name, types.ConversationName) else getattr(holder, "conversation_id", "")
+    named = name.id if isinstance(name, types.ConversationName) else ""
+    conversation_id = named or getattr(holder, "conversation_id", "")
     return int(conversation_id[:2], 16) if re.match(r"[0-9A-Fa-f]{2}", conversation_id) else None
 
 

@@ -53,7 +53,10 @@ def from_status(status: status_pb2.Status) -> EunoeError:
     elif isinstance(error, _LOST):
         error.outcome = Outcome.UNKNOWN
     if (bad := _detail(status, error_details_pb2.BadRequest())) is not None and bad.field_violations:
-        error.field = bad.field_violations[0].field
+        violation = bad.field_violations[0]
+        error.field = violation.field
+        # The status's own message repeats the field.
+        error._reword(violation.description or status.message)
     if (retry := _detail(status, error_details_pb2.RetryInfo())) is not None:
         error.retry_after = retry.retry_delay.ToNanoseconds() / 1e9
     is_forbidden = isinstance(error, errors.FailedPreconditionError)

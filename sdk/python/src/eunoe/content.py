@@ -1,13 +1,11 @@
 """Constructors for the most common messages."""
 
-from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
 from google.protobuf.timestamp_pb2 import Timestamp
 
-from . import types
-from .errors import InvalidArgumentError
+from . import _arguments, types
 
 Conversation = str | types.ConversationName
 """A conversation's id, or the result of `by_ref`."""
@@ -42,6 +40,11 @@ def attachment(attachment_id: str, name: str, content_type: str) -> types.Part:
     return types.Part(attachment=types.Attachment(id=attachment_id, name=name, content_type=content_type))
 
 
+def data(content_type: str, value: bytes) -> types.Part:
+    """A part for programs, such as a card with buttons or the answer to one."""
+    return types.Part(data=types.Data(content_type=content_type, value=value))
+
+
 def quote(message_id: str) -> types.Part:
     """A part that quotes a message of the same conversation."""
     return types.Part(quoted_message_id=message_id)
@@ -53,16 +56,18 @@ def message(
     *parts: str | types.Part,
     purpose: str,
     private: bool = False,
+    parent_id: str | None = None,
     request_id: str = "",
     time: datetime | None = None,
 ) -> types.MessageInput:
     """A message for `append_many`. `time` is for importers, and needs a time zone."""
     return types.MessageInput(
-        conversation_id=conversation_id,
-        author=author,
-        parts=parts_of(parts),
+        conversation_id=_arguments.conversation_id(conversation_id),
+        author=_arguments.participant(author, "author"),
+        parts=_arguments.parts(parts),
         purpose=purpose,
         private=private,
+        parent_message_id=parent_id,
         request_id=request_id,
         time=None if time is None else _timestamp(time),
     )
@@ -78,35 +83,9 @@ def text_of(stored: types.Message) -> str:
     return "\n".join(part.text for part in stored.parts if part.text)
 
 
-def name_of(conversation: Conversation) -> types.ConversationName:
-    return types.ConversationName(id=conversation) if isinstance(conversation, str) else conversation
-
-
-def parts_of(parts: tuple[str | types.Part, ...]) -> list[types.Part]:
-    return [types.Part(text=part) if isinstance(part, str) else part for part in parts]
-
-
-def strings(values: Sequence[str], field: str) -> Sequence[str]:
-    """Refuses a single string, which would be stored as one value per character."""
-    if isinstance(values, str):
-        raise InvalidArgumentError("INVALID_ARGUMENT", "expected a list of strings, not a string", field=field)
-    return values
-
-
-def consent_method(method: types.ConsentMethod | str) -> types.ConsentMethod | str:
-    """Accepts a short name too, such as `checkbox`."""
-    if not isinstance(method, str):
-        return method
-    prefix, known = "CONSENT_METHOD_", types.ConsentMethod.keys()[1:]
-    if (label := prefix + method.upper().removeprefix(prefix)) not in known:
-        names = ", ".join(name.removeprefix(prefix).lower() for name in known)
-        raise InvalidArgumentError("INVALID_ARGUMENT", f"expected one of {names}", field="method")
-    return label
-
-
 def _timestamp(time: datetime) -> Timestamp:
     if time.utcoffset() is None:
-        raise InvalidArgumentError("INVALID_ARGUMENT", "the time needs a time zone", field="time")
+        raise _arguments.invalid("time", "the time needs a time zone")
     timestamp = Timestamp()
     timestamp.FromDatetime(time)
     return timestamp

@@ -45,6 +45,10 @@ class EunoeError(Exception):
         self.from_node = False
         """Whether a node gave the reason, and not the SDK, the transport or a proxy."""
 
+    def _reword(self, message: str) -> None:
+        self.message = message
+        self.args = (self.reason, message)
+
     def __str__(self) -> str:
         field = f" ({self.field})" if self.field else ""
         doubt = "; it may or may not have taken effect" if self.outcome is Outcome.UNKNOWN else ""

@@ -4,9 +4,8 @@ import random
 import re
 from collections.abc import AsyncIterator, MutableMapping
 
-from .. import plain, types
+from .. import _arguments, plain, types
 from .._asyncio_transport import sleep
-from ..content import name_of
 from ..errors import EunoeError, InvalidArgumentError, NotFoundError
 from ._base import Base, as_one_person
 from ._streams import HeadWatch
@@ -70,7 +69,7 @@ class Changes(Base):
         """Stops at the head, so that a busy conversation does not delay the others without end."""
         conversation_id = head.conversation_id
         request = types.ListMessagesRequest(
-            conversation=name_of(conversation_id), purpose=purpose, page_size=_PAGE_SIZE
+            conversation=_arguments.conversation_name(conversation_id), purpose=purpose, page_size=_PAGE_SIZE
         )
         if last := _saved(positions, conversation_id, r"\d{1,19}"):
             if int(last) >= head.head_seq:

@@ -1,18 +1,14 @@
 """Conversations, messages and attachments."""
 
 from collections.abc import AsyncIterator, Iterable, Sequence
-from typing import Any
+from typing import Any, overload
 
-from .. import content, types
-from ..content import Conversation, name_of
-from ..errors import EunoeError, InvalidArgumentError
+from .. import _arguments, content, types
+from ..content import Conversation
+from ..errors import EunoeError
 from . import _batch
 from ._base import Base, as_one_person
 from ._streams import Download, Tail
-
-
-def _message_name(seq: int | str) -> dict[str, Any]:
-    return {"message_ref" if isinstance(seq, str) else "seq": seq}
 
 
 class Chat(Base):
@@ -22,24 +18,24 @@ class Chat(Base):
         purposes: Sequence[str],
         external_ref: str = "",
         title: str = "",
-        profile: types.Profile = types.Profile.PROFILE_SUPPORT,
+        profile: types.Profile | str = types.Profile.PROFILE_SUPPORT,
         retention_class: str = "",
         request_id: str = "",
     ) -> types.Conversation:
         """Creates a conversation, or returns the one that has this `external_ref`."""
         request = types.CreateConversationRequest(
-            participants=participants,
-            purposes=content.strings(purposes, "purposes"),
+            participants=_arguments.participants(participants),
+            purposes=_arguments.strings(purposes, "purposes"),
             external_ref=external_ref,
             title=title,
-            profile=profile,
+            profile=_arguments.enum(types.Profile, profile, "profile"),
             retention_class=retention_class,
             request_id=request_id,
         )
         return (await self.services.chat.create_conversation(request)).conversation
 
     async def get_conversation(self, conversation: Conversation, *, purpose: str) -> types.Conversation:
-        request = types.GetConversationRequest(conversation=name_of(conversation), purpose=purpose)
+        request = types.GetConversationRequest(conversation=_arguments.conversation_name(conversation), purpose=purpose)
         return (await self.services.chat.get_conversation(request)).conversation
 
     async def conversations(
@@ -54,7 +50,9 @@ class Chat(Base):
                 yield conversation
 
     async def close_conversation(self, conversation: Conversation, *, purpose: str) -> types.Conversation:
-        request = types.CloseConversationRequest(conversation=name_of(conversation), purpose=purpose)
+        request = types.CloseConversationRequest(
+            conversation=_arguments.conversation_name(conversation), purpose=purpose
+        )
         return (await self.services.chat.close_conversation(request)).conversation
 
     async def append(
@@ -64,11 +62,21 @@ class Chat(Base):
         *parts: str | types.Part,
         purpose: str,
         private: bool = False,
+        parent_id: str | None = None,
         request_id: str = "",
     ) -> types.Ack:
-        """Appends a message. A private note is not sent to a cluster that would store it as a public message."""
+        """Appends a message, or a reply to the message `parent_id`.
+
+        A private note is not sent to a cluster that would store it as a public message.
+        """
         message = content.message(
-            conversation_id, author, *parts, purpose=purpose, private=private, request_id=request_id
+            conversation_id,
+            author,
+            *parts,
+            purpose=purpose,
+            private=private,
+            parent_id=parent_id,
+            request_id=request_id,
         )
         return (await self.services.chat.append_message(types.AppendMessageRequest(message=message))).ack
 
@@ -89,9 +97,19 @@ class Chat(Base):
         request = types.AppendAtomicallyRequest(messages=messages, expected_head_seq=expected_head_seq)
         return list((await self.services.chat.append_atomically(request)).acks)
 
-    async def get_message(self, conversation: Conversation, seq: int | str, *, purpose: str) -> types.Message:
-        """Returns a message. A string names it by the `request_id` of its append, as in `edit` and `redact`."""
-        request = types.GetMessageRequest(conversation=name_of(conversation), purpose=purpose, **_message_name(seq))
+    async def get_message(
+        self, conversation: Conversation, seq: int | str | None = None, *, message_id: str | None = None, purpose: str
+    ) -> types.Message:
+        """Returns the message with this `message_id` or `seq`, as `edit` and `redact` name it.
+
+        A string as `seq` is the `request_id` of its append. A visitor's numbers do not count private notes, so only
+        an id means the same message to every caller.
+        """
+        request = types.GetMessageRequest(
+            conversation=_arguments.conversation_name(conversation),
+            purpose=purpose,
+            **_arguments.message_name(seq, message_id),
+        )
         return (await self.services.chat.get_message(request)).message
 
     async def messages(
@@ -105,7 +123,7 @@ class Chat(Base):
     ) -> AsyncIterator[types.Message]:
         """Yields a conversation's messages, and fetches each page when it is needed."""
         request = types.ListMessagesRequest(
-            conversation=name_of(conversation),
+            conversation=_arguments.conversation_name(conversation),
             purpose=purpose,
             order=types.Order.ORDER_BACKWARD if backward else types.Order.ORDER_FORWARD,
             from_seq=from_seq,
@@ -120,16 +138,20 @@ class Chat(Base):
     ) -> Tail:
         """Follows a conversation after a sequence number, after a position, or from the time of this call."""
         if after_seq is not None and position is not None:
-            raise InvalidArgumentError("INVALID_ARGUMENT", "give either after_seq or position", field="position")
+            raise _arguments.invalid("position", "give either after_seq or position")
         client = as_one_person(self)
         if after_seq is None and position is None:
             # If the node resolved "now", reconnecting before the first event would move the start.
             after_seq = (await client.get_conversation(conversation, purpose=purpose)).head_seq
         request = types.TailConversationRequest(
-            conversation=name_of(conversation), purpose=purpose, after_seq=after_seq, position=position
+            conversation=_arguments.conversation_name(conversation),
+            purpose=purpose,
+            after_seq=after_seq,
+            position=position,
         )
         return Tail(client._calls, request)
 
+    @overload
     async def edit(
         self,
         conversation: Conversation,
@@ -138,30 +160,72 @@ class Chat(Base):
         *parts: str | types.Part,
         purpose: str,
         request_id: str = "",
+    ) -> types.EditMessageResponse: ...
+
+    @overload
+    async def edit(
+        self,
+        conversation: Conversation,
+        author: types.Participant,
+        /,
+        *parts: str | types.Part,
+        message_id: str,
+        purpose: str,
+        request_id: str = "",
+    ) -> types.EditMessageResponse: ...
+
+    async def edit(
+        self,
+        conversation: Conversation,
+        seq: Any = None,
+        author: Any = None,
+        *parts: Any,
+        message_id: str | None = None,
+        purpose: str,
+        request_id: str = "",
     ) -> types.EditMessageResponse:
-        """Replaces the content of a message on behalf of its author."""
+        """Replaces the content of a message on behalf of its author. With `message_id`, leave `seq` out."""
+        if message_id is not None and isinstance(seq, types.Participant):
+            parts = parts if author is None else (author, *parts)
+            author = seq
+            seq = None
         request = types.EditMessageRequest(
-            conversation=name_of(conversation),
-            author=author,
-            parts=content.parts_of(parts),
+            **_arguments.message_name(seq, message_id),
+            conversation=_arguments.conversation_name(conversation),
+            author=_arguments.participant(author, "author"),
+            parts=_arguments.parts(parts),
             purpose=purpose,
             request_id=request_id,
-            **_message_name(seq),
         )
         return await self.services.chat.edit_message(request)
 
     async def redact(
-        self, conversation: Conversation, seq: int | str, reason: types.RedactionReason, *, purpose: str
+        self,
+        conversation: Conversation,
+        seq: int | str | None = None,
+        reason: types.RedactionReason | str | None = None,
+        *,
+        message_id: str | None = None,
+        purpose: str,
     ) -> types.RedactMessageResponse:
-        """Permanently removes the content of a message. Unlike an erasure, this destroys no key."""
+        """Permanently removes the content of a message, for a `reason`. Unlike an erasure, this destroys no key."""
+        if message_id is not None and seq is not None and reason is None:
+            raise _arguments.invalid("reason", "with message_id, pass the reason by keyword, and no sequence number")
         request = types.RedactMessageRequest(
-            conversation=name_of(conversation), reason=reason, purpose=purpose, **_message_name(seq)
+            **_arguments.message_name(seq, message_id),
+            conversation=_arguments.conversation_name(conversation),
+            reason=_arguments.enum(types.RedactionReason, reason, "reason"),
+            purpose=purpose,
         )
         return await self.services.chat.redact_message(request)
 
     async def typing(self, conversation_id: str, participant: types.Participant, *, active: bool = True) -> None:
         """Notifies a conversation's tails that a participant started or stopped typing."""
-        request = types.TypingRequest(conversation_id=conversation_id, participant=participant, active=active)
+        request = types.TypingRequest(
+            conversation_id=_arguments.conversation_id(conversation_id),
+            participant=_arguments.participant(participant, "participant"),
+            active=active,
+        )
         await self.services.chat.typing(request)
 
     async def upload(
@@ -179,10 +243,10 @@ class Chat(Base):
         # A copy of a mutable buffer, so that a retry sends the same bytes.
         data = data if isinstance(data, bytes) else memoryview(data).tobytes()
         header = types.AttachmentHeader(
-            conversation_id=conversation_id,
-            author=author,
+            conversation_id=_arguments.conversation_id(conversation_id),
+            author=_arguments.participant(author, "author"),
             purpose=purpose,
-            about=content.strings(about, "about"),
+            about=_arguments.strings(about, "about"),
             size=len(data),
             edited_message_id=edited_message_id,
             request_id=request_id,
@@ -194,6 +258,9 @@ class Chat(Base):
     ) -> AsyncIterator[bytes]:
         """Yields the chunks of an attachment. After a failure it resumes from the last offset."""
         request = types.GetAttachmentRequest(
-            conversation=name_of(conversation), attachment_id=attachment_id, purpose=purpose, offset=offset
+            conversation=_arguments.conversation_name(conversation),
+            attachment_id=attachment_id,
+            purpose=purpose,
+            offset=offset,
         )
         return Download(self._calls, request)

@@ -5,9 +5,10 @@ import weakref
 from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any, Literal, Self, overload
 
-from .. import content, plain, types
+from .. import _arguments, content, plain, types
+from .._arguments import invalid
 from .._fold import fold
-from ..errors import EunoeError, InvalidArgumentError
+from ..errors import EunoeError
 from ._base import as_one_person
 from ._chat import Chat
 from ._desk import Desk
@@ -16,10 +17,7 @@ from ._feed import EVENTS, Feed
 from ._subscription import Subscription
 
 VISITOR = types.ParticipantKind.PARTICIPANT_KIND_VISITOR
-
-
-def invalid(field: str, problem: str) -> InvalidArgumentError:
-    return InvalidArgumentError("INVALID_ARGUMENT", problem, field=field)
+NEEDS_AUTHOR = "without a person's token, open the conversation with an author, such as author=eunoe.visitor(...)"
 
 
 class Parts(Chat, Desk, Erasures):
@@ -65,7 +63,7 @@ class Conversation:
         message = types.MessageInput(
             conversation_id=self.id,
             author=self._author,
-            parts=content.parts_of(tuple(it for it in parts if it != "" or not files)),
+            parts=_arguments.parts(it for it in parts if it != "" or not files),
             purpose=self._purpose,
             private=private,
             parent_message_id=parent_id,
@@ -78,11 +76,11 @@ class Conversation:
                     self.id, self._author, file.data, purpose=self._purpose, request_id=f"{request_id}/{number}"
                 )
                 message.parts.append(content.attachment(stored, file.name, file.content_type))
-            response = await client.services.chat.append_message(types.AppendMessageRequest(message=message))
+            ack = await self._append(client, message)
         except EunoeError as error:
             error.request_id = request_id
             raise
-        return plain.ack(response.ack)
+        return ack
 
     async def annotate(
         self, message_id: str, name: str, value: str, *, private: bool = False, request_id: str | None = None
@@ -99,8 +97,13 @@ class Conversation:
             annotation=types.Annotation(name=name, value=value),
             request_id=request_id,
         )
-        response = await self._client.services.chat.append_message(types.AppendMessageRequest(message=message))
+        ack = await self._append(self._client, message)
         self._feed.refresh()
+        return ack
+
+    async def _append(self, client: Parts, message: types.MessageInput) -> plain.Ack:
+        with _arguments.needed("author", self._author, NEEDS_AUTHOR, "author"):
+            response = await client.services.chat.append_message(types.AppendMessageRequest(message=message))
         return plain.ack(response.ack)
 
     async def history(self) -> list[plain.Message]:
@@ -185,7 +188,8 @@ class Conversation:
     async def mark_read(self, seq: int = 0) -> None:
         """Records that the author has read up to a message, by default the newest."""
         subject = "" if self._author is None else self._author.subject
-        await self._client.mark_read(self.id, subject, purpose=self._purpose, seq=seq)
+        with _arguments.needed("author", self._author, NEEDS_AUTHOR, "subject"):
+            await self._client.mark_read(self.id, subject, purpose=self._purpose, seq=seq)
 
     async def end(self) -> None:
         """Closes the conversation for everyone. It accepts no more messages."""

@@ -2,8 +2,8 @@
 
 from collections.abc import AsyncIterator, Mapping, Sequence
 
-from .. import types
-from ..content import Conversation, name_of, strings
+from .. import _arguments, types
+from ..content import Conversation
 from ._base import Base, as_one_person
 from ._streams import InboxWatch
 
@@ -34,7 +34,7 @@ class Desk(Base):
         page_size: int = 0,
     ) -> AsyncIterator[types.SearchHit]:
         """Yields the messages that contain all words of `query`, newest first."""
-        name = None if conversation is None else name_of(conversation)
+        name = None if conversation is None else _arguments.conversation_name(conversation)
         request = types.SearchMessagesRequest(
             query=query, purpose=purpose, conversation=name, subject=subject, page_size=page_size
         )
@@ -47,7 +47,10 @@ class Desk(Base):
     ) -> types.Conversation:
         """Makes an agent a participant and the assignee. `None` ends the assignment."""
         request = types.AssignConversationRequest(
-            conversation=name_of(conversation), assignee=assignee, purpose=purpose, remove_previous=remove_previous
+            conversation=_arguments.conversation_name(conversation),
+            assignee=assignee,
+            purpose=purpose,
+            remove_previous=remove_previous,
         )
         return (await self.services.desk.assign_conversation(request)).conversation
 
@@ -63,22 +66,26 @@ class Desk(Base):
     ) -> types.Conversation:
         """Changes the title, labels and custom fields. An empty value deletes a field."""
         request = types.UpdateConversationRequest(
-            conversation=name_of(conversation),
+            conversation=_arguments.conversation_name(conversation),
             purpose=purpose,
-            add_labels=strings(add_labels, "add_labels"),
-            remove_labels=strings(remove_labels, "remove_labels"),
+            add_labels=_arguments.strings(add_labels, "add_labels"),
+            remove_labels=_arguments.strings(remove_labels, "remove_labels"),
             fields=fields,
             title=title,
         )
         return (await self.services.desk.update_conversation(request)).conversation
 
     async def reopen_conversation(self, conversation: Conversation, *, purpose: str) -> types.Conversation:
-        request = types.ReopenConversationRequest(conversation=name_of(conversation), purpose=purpose)
+        request = types.ReopenConversationRequest(
+            conversation=_arguments.conversation_name(conversation), purpose=purpose
+        )
         return (await self.services.desk.reopen_conversation(request)).conversation
 
     async def mark_read(
         self, conversation: Conversation, subject: str, *, purpose: str, seq: int = 0
     ) -> types.Conversation:
         """Advances a participant's read marker to `seq`, or to the newest message."""
-        request = types.MarkReadRequest(conversation=name_of(conversation), subject=subject, purpose=purpose, seq=seq)
+        request = types.MarkReadRequest(
+            conversation=_arguments.conversation_name(conversation), subject=subject, purpose=purpose, seq=seq
+        )
         return (await self.services.desk.mark_read(request)).conversation

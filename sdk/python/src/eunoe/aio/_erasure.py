@@ -3,9 +3,9 @@
 import time
 from collections.abc import AsyncIterator
 
-from .. import types
+from .. import _arguments, types
 from .._asyncio_transport import sleep
-from ..content import Conversation, name_of
+from ..content import Conversation
 from ..errors import AbortedError, DeadlineExceededError
 from ._base import Base
 
@@ -18,14 +18,18 @@ class Erasures(Base):
         self,
         subject: str,
         *,
-        reason: types.ErasureReason = types.ErasureReason.ERASURE_REASON_SUBJECT_REQUEST,
+        reason: types.ErasureReason | str = types.ErasureReason.ERASURE_REASON_SUBJECT_REQUEST,
         urgent: bool = False,
         hold_seconds: int = 0,
         request_id: str = "",
     ) -> types.RequestErasureResponse:
         """Erases a person. Keep the response's `ticket`: nothing else can prove whom the receipt is about."""
         request = types.RequestErasureRequest(
-            subject=subject, reason=reason, urgent=urgent, hold_seconds=hold_seconds, request_id=request_id
+            subject=subject,
+            reason=_arguments.enum(types.ErasureReason, reason, "reason"),
+            urgent=urgent,
+            hold_seconds=hold_seconds,
+            request_id=request_id,
         )
         return await self.services.erasure.request_erasure(request)
 
@@ -33,16 +37,16 @@ class Erasures(Base):
         self,
         conversation: Conversation,
         *,
-        reason: types.ErasureReason,
+        reason: types.ErasureReason | str,
         urgent: bool = False,
         hold_seconds: int = 0,
         request_id: str = "",
     ) -> types.RequestErasureResponse:
-        name = name_of(conversation)
+        name = _arguments.conversation_name(conversation)
         request = types.RequestErasureRequest(
             conversation_id=name.id or None,
             conversation_external_ref=name.external_ref or None,
-            reason=reason,
+            reason=_arguments.enum(types.ErasureReason, reason, "reason"),
             urgent=urgent,
             hold_seconds=hold_seconds,
             request_id=request_id,
@@ -70,7 +74,7 @@ class Erasures(Base):
         erasure_id: str,
         *,
         timeout: float,
-        state: types.ErasureState = types.ErasureState.ERASURE_STATE_DESTROYED,
+        state: types.ErasureState | str = types.ErasureState.ERASURE_STATE_DESTROYED,
         ticket: str = "",
     ) -> types.Erasure:
         """Waits until an erasure has reached `state` or a later one.
@@ -78,12 +82,13 @@ class Erasures(Base):
         Fails with the reason `CANCELLED` if it is cancelled, and with `WAIT_TIMED_OUT` after `timeout` seconds.
         The erasure continues after a timeout.
         """
+        wanted = _arguments.enum(types.ErasureState, state, "state")
         until = time.monotonic() + timeout
         while True:
             erasure = await self.get_erasure(erasure_id, ticket=ticket)
-            if erasure.state in _CANCELLED and state not in _CANCELLED:
+            if erasure.state in _CANCELLED and wanted not in _CANCELLED:
                 raise AbortedError("CANCELLED", "the erasure was cancelled")
-            if erasure.state >= state:
+            if erasure.state >= wanted:
                 return erasure
             if not (left := until - time.monotonic()) > 0:
                 raise DeadlineExceededError("WAIT_TIMED_OUT", "the erasure is still in progress", retryable=True)

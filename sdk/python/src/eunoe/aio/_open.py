@@ -5,10 +5,11 @@ import secrets
 from collections.abc import AsyncIterator, Sequence
 from contextlib import suppress
 
-from .. import content, plain, types
+from .. import _arguments, content, plain, types
+from .._arguments import invalid
 from ..errors import AlreadyExistsError, FailedPreconditionError, NotFoundError
 from ._base import as_one_person
-from ._conversation import VISITOR, Conversation, Parts, invalid
+from ._conversation import NEEDS_AUTHOR, VISITOR, Conversation, Parts
 
 
 def _is_usable(found: types.Conversation) -> bool:
@@ -42,9 +43,10 @@ class Conversations(Parts):
         `consent`. Repeating a `name` or `ref` changes no decision. With `current`, each call records the consents
         again, so name only a choice that the visitor has just made.
         """
+        author = _arguments.participant(author, "author")
         if [bool(current), bool(name), bool(id), bool(ref)].count(True) != 1:
             raise invalid("name", "give one of current, name, id and ref")
-        if content.strings(consent, "consent") and not notice:
+        if _arguments.strings(consent, "consent") and not notice:
             raise invalid("notice", "a consent needs the notice that was shown")
         if name and author is not None and author.kind != VISITOR:
             raise invalid("name", "only a visitor's conversation has a name")
@@ -71,10 +73,11 @@ class Conversations(Parts):
             conversation=creation,
             notice=notice,
             consented_purposes=consent,
-            method=content.consent_method(method) if notice and method is not None else None,
+            method=_arguments.enum(types.ConsentMethod, method, "method") if consent or (notice and method) else None,
         )
         subject = "" if author is None else author.subject
-        found = await (opener._current(start, purpose, subject) if current else opener._create(start, name))
+        with _arguments.needed("author", author, NEEDS_AUTHOR, "participants", "subject"):
+            found = await (opener._current(start, purpose, subject) if current else opener._create(start, name))
         return Conversation(user, found, purpose, author)
 
     async def summaries(self, *, purpose: str, subject: str = "") -> AsyncIterator[plain.Summary]:
@@ -82,8 +85,9 @@ class Conversations(Parts):
 
         A person's token needs no `subject`. A person who is not stored has none.
         """
-        async for entry in self._entries(purpose, subject):
-            yield plain.summary(entry)
+        with _arguments.needed("subject", subject, "without a person's token, name the person: subject=...", "subject"):
+            async for entry in self._entries(purpose, subject):
+                yield plain.summary(entry)
 
     async def _entries(self, purpose: str, subject: str, *, own_only: bool = False) -> AsyncIterator[types.InboxEntry]:
         request = types.ListSummariesRequest(purpose=purpose, subject=subject, own_only=own_only)

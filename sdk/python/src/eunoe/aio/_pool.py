@@ -14,7 +14,14 @@ from .._retry import Attempts
 from .._routing import Routing
 from .._tls import Tls, refusal
 from ..context import Context
-from ..errors import DeadlineExceededError, EunoeError, Outcome, UnauthenticatedError, UnavailableError
+from ..errors import (
+    DeadlineExceededError,
+    EunoeError,
+    InvalidArgumentError,
+    Outcome,
+    UnauthenticatedError,
+    UnavailableError,
+)
 
 _DIAGNOSIS_SECONDS = 2.0
 # The calls of a client share a diagnosis for this long.
@@ -129,6 +136,9 @@ class Pool:
         """Learns from a failed attempt, and returns the node to avoid on the next one."""
         if connection is None:
             return None
+        # Only the node knows whether this role and this call need a tenant.
+        if isinstance(error, InvalidArgumentError) and error.field == "tenant" and not self._context.tenant:
+            error._reword(f"the context has no tenant, so pass tenant=... to Context.load; {error.message}")
         if error.retryable and not error.from_node:
             self._nodes[connection.address].connected = False
             self.routing.penalise(connection.address)

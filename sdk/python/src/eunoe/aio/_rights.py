@@ -2,9 +2,8 @@
 
 from collections.abc import AsyncIterator
 
-from .. import types
+from .. import _arguments, types
 from .._status import interrupted
-from ..content import consent_method
 from ._base import Base
 
 
@@ -32,7 +31,7 @@ class Rights(Base):
             subject=subject,
             purpose=purpose,
             notice=notice,
-            method=consent_method(method),
+            method=_arguments.enum(types.ConsentMethod, method, "method"),
             preselected=preselected,
             evidence=evidence,
         )
@@ -49,9 +48,11 @@ class Rights(Base):
         """Returns a person's current decisions and restriction."""
         return (await self.services.subject.get_subject(types.GetSubjectRequest(subject=subject))).status
 
-    async def restrict(self, subject: str, ground: types.RestrictionGround) -> types.SubjectStatus:
+    async def restrict(self, subject: str, ground: types.RestrictionGround | str) -> types.SubjectStatus:
         """Restricts processing (GDPR Art. 18)."""
-        request = types.RestrictSubjectRequest(subject=subject, ground=ground)
+        request = types.RestrictSubjectRequest(
+            subject=subject, ground=_arguments.enum(types.RestrictionGround, ground, "ground")
+        )
         return (await self.services.subject.restrict_subject(request)).status
 
     async def lift_restriction(self, subject: str, *, informed: bool) -> types.SubjectStatus:
