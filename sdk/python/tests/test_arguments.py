@@ -24,6 +24,7 @@ ENUMS = [
     ("erase_conversation", {"conversation": CHAT}, "reason", "RequestErasure"),
     ("restrict", {"subject": "a"}, "ground", "RestrictSubject"),
     ("record_consent", {"subject": "a", **SUPPORT, **SHOWN}, "method", "RecordConsent"),
+    ("consent", {"subject": "a", "purposes": ["support"], **SHOWN}, "method", "RecordConsent"),
     ("conversation", {"name": "a", "consent": ["support"], **SUPPORT, **SHOWN}, "method", "StartConversation"),
     ("wait_for_erasure", {"erasure_id": CHAT, "timeout": 0}, "state", "GetErasure"),
 ]
@@ -98,6 +99,9 @@ def test_a_mistake_names_its_argument_and_the_remedy(person, context, connect):
         (lambda: client.conversation(name="a", **SUPPORT), "author", "author="),
         (lambda: client.conversation(name="a", **SUPPORT, **SHOWN), "author", "author="),
         (lambda: client.conversation(current=True, **SUPPORT), "author", "author="),
+        (lambda: client.consent(purposes=["support"], method="form", **SHOWN), "subject", "subject="),
+        (lambda: client.consent(purposes="support", method="form", **SHOWN), "purposes", "list"),
+        (lambda: client.consent(purposes=[], method="form", **SHOWN), "purposes", "name the purposes"),
         (lambda: reader.send("a"), "author", "author="),
         (reader.mark_read, "author", "author="),
     ]

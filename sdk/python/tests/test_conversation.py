@@ -1,4 +1,5 @@
 import asyncio
+import hashlib
 import json
 import queue
 
@@ -89,6 +90,8 @@ def test_an_asyncio_handler_is_awaited_and_close_ends_its_task(context):
         ({}, "name"),
         ({"name": "a", "ref": "b"}, "name"),
         ({"name": "a", "current": True}, "name"),
+        ({"name": "a", "own_name": "a"}, "name"),
+        ({"own_name": "a", "author": eunoe.agent("agent/1")}, "own_name"),
         ({"current": True, "author": eunoe.agent("agent/1")}, "author"),
         ({"name": "a", "author": eunoe.agent("agent/1")}, "name"),
         ({"name": "a", "consent": ["support"]}, "notice"),
@@ -146,13 +149,32 @@ def test_current_is_the_open_conversation_or_a_new_one(person, context, connect,
     assert current("visitor/3").id == own.id
 
 
-def test_a_consent_is_recorded_also_if_the_current_conversation_exists(person, context, connect):
-    visitor = connect(person("subject", "visitor/1"))
-    first = visitor.conversation(current=True, **START)
-    assert visitor.conversation(current=True, **{**START, "method": "button"}).id == first.id
-    with eunoe.Client(context) as platform:
-        (decision,) = platform.services.consent.list_consents(types.ListConsentsRequest(subject="visitor/1")).decisions
-    assert decision.method == types.ConsentMethod.CONSENT_METHOD_BUTTON
+def test_current_and_summaries_work_as_the_first_call_of_a_tenant(context, connect):
+    client = connect(context)
+    assert list(client.summaries(purpose="support", subject="visitor/1")) == []
+    options = {"purpose": "support", "current": True, "author": eunoe.visitor("visitor/1")}
+    assert client.conversation(**options).id == client.conversation(**options).id
+
+
+def test_own_only_leaves_out_a_joined_conversation(context, connect):
+    client = connect(context)
+    people = [eunoe.visitor("visitor/1"), eunoe.visitor("visitor/2")]
+    own = client.create_conversation(*people, purposes=["support"]).id
+    joined = client.create_conversation(*people[::-1], purposes=["support"]).id
+    for own_only, expected in ((False, {own, joined}), (True, {own})):
+        listed = client.summaries(purpose="support", subject="visitor/1", own_only=own_only)
+        assert {it["id"] for it in listed} == expected
+
+
+def test_an_own_name_follows_the_rule_that_the_sdks_share(person, context, connect):
+    client = connect(context)
+    visitor = eunoe.visitor("visitor/1")
+    chat = client.conversation(own_name="hü🪁", author=visitor, **START)
+    request_id = hashlib.sha256("3 hü🪁 visitor/1".encode()).hexdigest()
+    assert client.create_conversation(visitor, purposes=["support"], request_id=request_id).id == chat.id
+    assert client.conversation(name="hü🪁", author=visitor, purpose="support").id == chat.id
+    own = connect(person("subject", "visitor/2"))
+    assert own.conversation(own_name="help", **START).id == own.conversation(name="help", purpose="support").id
 
 
 def test_a_summary_of_a_visitor_has_nothing_of_a_private_note(person, connect):

@@ -11,6 +11,9 @@ from typing import Any
 from . import types
 from .errors import InvalidArgumentError
 
+NEEDS_AUTHOR = "without a person's token, open the conversation with an author, such as author=eunoe.visitor(...)"
+NEEDS_SUBJECT = "without a token that names the person in its claim sub, name them with subject=..."
+
 
 def invalid(field: str, problem: str) -> InvalidArgumentError:
     return InvalidArgumentError("INVALID_ARGUMENT", problem, field=field)

@@ -22,6 +22,12 @@ def _claims(metadata: Metadata) -> dict[str, Any] | None:
     return claims if isinstance(claims, dict) else None
 
 
+def subject_of(metadata: Metadata) -> str:
+    """Returns the claim `sub`, or an empty string. A node reads an integer as its digits."""
+    subject = (_claims(metadata) or {}).get("sub")
+    return str(subject) if isinstance(subject, str | int) else ""
+
+
 def rights_of(metadata: Metadata) -> bytes:
     """Returns a value that two tokens share only if one is a renewal of the other. One person may have two roles."""
     claims = _claims(metadata)

@@ -3,11 +3,12 @@
 from typing import Self
 
 from ._changes import Changes
+from ._consent import Consents
 from ._open import Conversations
 from ._rights import Rights
 
 
-class Client(Conversations, Changes, Rights):
+class Client(Conversations, Changes, Consents, Rights):
     """A client for one cluster, acting in one role. Share it between threads, or between the tasks of one loop."""
 
     async def close(self) -> None:

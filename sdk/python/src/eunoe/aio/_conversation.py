@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any, Literal, Self, overload
 
 from .. import _arguments, content, plain, types
-from .._arguments import invalid
+from .._arguments import NEEDS_AUTHOR, invalid
 from .._fold import fold
 from ..errors import EunoeError
 from ._base import as_one_person
@@ -17,7 +17,6 @@ from ._feed import EVENTS, Feed
 from ._subscription import Subscription
 
 VISITOR = types.ParticipantKind.PARTICIPANT_KIND_VISITOR
-NEEDS_AUTHOR = "without a person's token, open the conversation with an author, such as author=eunoe.visitor(...)"
 
 
 class Parts(Chat, Desk, Erasures):

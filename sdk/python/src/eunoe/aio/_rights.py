@@ -1,4 +1,4 @@
-"""Notices, consent, and the rights of data subjects other than erasure."""
+"""The rights of data subjects other than consent and erasure."""
 
 from collections.abc import AsyncIterator
 
@@ -8,42 +8,6 @@ from ._base import Base
 
 
 class Rights(Base):
-    async def get_notice(self, notice: str, *, version: int = 0) -> types.GetNoticeResponse:
-        """Returns a notice and the facts of GDPR Art. 13. Version 0 is the current one."""
-        return await self.services.consent.get_notice(types.GetNoticeRequest(notice=notice, version=version))
-
-    async def record_notice_shown(self, subject: str, notice: str, *, version: int = 0) -> types.NoticeShown:
-        request = types.RecordNoticeShownRequest(subject=subject, notice=notice, version=version)
-        return (await self.services.consent.record_notice_shown(request)).shown
-
-    async def record_consent(
-        self,
-        subject: str,
-        *,
-        purpose: str,
-        notice: str,
-        method: types.ConsentMethod | str,
-        preselected: bool = False,
-        evidence: str = "",
-    ) -> types.PurposeDecision:
-        """Records a consent. The person must have been shown the notice, and a preselected choice is rejected."""
-        request = types.RecordConsentRequest(
-            subject=subject,
-            purpose=purpose,
-            notice=notice,
-            method=_arguments.enum(types.ConsentMethod, method, "method"),
-            preselected=preselected,
-            evidence=evidence,
-        )
-        return (await self.services.consent.record_consent(request)).decision
-
-    async def withdraw_consent(
-        self, subject: str, *, purpose: str, urgent: bool = False
-    ) -> types.WithdrawConsentResponse:
-        """Withdraws a consent, and erases the key of the messages that were stored under it."""
-        request = types.WithdrawConsentRequest(subject=subject, purpose=purpose, urgent=urgent)
-        return await self.services.consent.withdraw_consent(request)
-
     async def subject_status(self, subject: str) -> types.SubjectStatus:
         """Returns a person's current decisions and restriction."""
         return (await self.services.subject.get_subject(types.GetSubjectRequest(subject=subject))).status

@@ -1,0 +1,107 @@
+"""Finds or creates a visitor's conversation, and records what they saw and chose."""
+
+import hashlib
+import secrets
+from collections.abc import AsyncIterator
+from contextlib import suppress
+
+from .. import _person, types
+from ..errors import AlreadyExistsError, FailedPreconditionError, NotFoundError, PermissionDeniedError
+from ._base import Base
+from ._conversation import VISITOR
+
+
+async def entries(client: Base, purpose: str, subject: str, *, own_only: bool) -> AsyncIterator[types.InboxEntry]:
+    """A person or a tenant that is not stored yet has no conversations."""
+    request = types.ListSummariesRequest(purpose=purpose, subject=subject, own_only=own_only)
+    try:
+        async for page in client.services.desk.list_summaries_pages(request):
+            for entry in page.entries:
+                yield entry
+    except NotFoundError as error:
+        if error.field not in ("subject", "tenant"):
+            raise
+
+
+async def named(client: Base, start: types.StartConversationRequest, name: str) -> types.Conversation:
+    start.conversation.request_id = name
+    if start.notice:
+        return (await client.services.consent.start_conversation(start)).conversation
+    return (await client.services.chat.create_conversation(start.conversation)).conversation
+
+
+async def current(client: Base, start: types.StartConversationRequest) -> types.Conversation:
+    """A page repeats this call when it loads, so it changes no decision."""
+    [purpose] = start.conversation.purposes
+    subject = next((it.subject for it in start.conversation.participants), "")
+    start.if_undecided = bool(start.consented_purposes)
+    for is_first in (True, False):
+        try:
+            newest = await _newest(client, purpose, subject)
+        except FailedPreconditionError:
+            # The read may only lack the first consent, which this call brings.
+            may_start = is_first and await _drop_decided(client, start, subject)
+            if not (may_start and purpose in start.consented_purposes):
+                raise
+            newest = types.Conversation()
+        visitor = subject or next((it.subject for it in newest.participants if it.kind == VISITOR), "")
+        await _drop_decided(client, start, visitor)
+        if _is_usable(newest):
+            await _record_choices(client, start, visitor)
+            return newest
+        if is_first:
+            # Callers that do this at the same time choose the same name in every SDK, and get one conversation.
+            suffix = f"/{hashlib.sha256(subject.encode()).hexdigest()}" if subject else ""
+            with suppress(AlreadyExistsError, FailedPreconditionError):
+                created = await named(client, start, f"current/{newest.id}{suffix}")
+                if _is_usable(created) and (not subject or subject in (it.subject for it in created.participants)):
+                    return created
+    return await named(client, start, secrets.token_hex(16))
+
+
+def _is_usable(found: types.Conversation) -> bool:
+    return (
+        found.profile == types.Profile.PROFILE_SUPPORT
+        and found.state == types.ConversationState.CONVERSATION_STATE_OPEN
+        and found.content_state == types.ContentState.CONTENT_STATE_OK
+    )
+
+
+async def _newest(client: Base, purpose: str, subject: str) -> types.Conversation:
+    """Returns the newest usable conversation, or else the newest one, or else an empty value."""
+    newest = types.Conversation()
+    async for entry in entries(client, purpose, subject, own_only=True):
+        if _is_usable(entry.conversation):
+            return entry.conversation
+        newest = newest if newest.id else entry.conversation
+    return newest
+
+
+async def _drop_decided(client: Base, start: types.StartConversationRequest, subject: str) -> bool:
+    """Does the work of `if_undecided`, which a node of release 0.3.0 ignores. Returns whether it could."""
+    if not start.consented_purposes:
+        return True
+    request = types.ListConsentsRequest(subject=subject or _person.subject_of(client._calls.token()), page_size=1)
+    try:
+        decided = {it.purpose for it in (await client.services.consent.list_consents(request)).decisions}
+    except NotFoundError:
+        return True
+    except PermissionDeniedError:
+        if subject:
+            raise
+        # The issuer names the person in another claim than `sub`.
+        return False
+    start.consented_purposes[:] = [it for it in start.consented_purposes if it not in decided]
+    return True
+
+
+async def _record_choices(client: Base, start: types.StartConversationRequest, subject: str) -> None:
+    """Records what starting a conversation would have."""
+    service = client.services.consent
+    if start.notice:
+        await service.record_notice_shown(types.RecordNoticeShownRequest(subject=subject, notice=start.notice))
+    for purpose in start.consented_purposes:
+        request = types.RecordConsentRequest(
+            subject=subject, purpose=purpose, notice=start.notice, method=start.method, if_undecided=True
+        )
+        await service.record_consent(request)
