@@ -1,3 +1,4 @@
+import { acting, actorOf } from "./calls/actor.js";
 import type { Pool } from "./calls/pool.js";
 import { bind, type Service } from "./calls/service.js";
 import type { CallOptions } from "./calls/settings.js";
@@ -72,9 +73,10 @@ export function createClient(pool: Pool): Client {
     reports: bind(pool, ReportService),
     audit: bind(pool, AuditService),
     cluster: bind(pool, ClusterService),
-    async conversation(settings, options) {
+    async conversation(settings, given) {
+      const options = acting(given);
       const stored = await withToken(pool, () => findOrCreate(client, settings, options), options);
-      return new OpenConversation(client, hub, stored, settings);
+      return new OpenConversation(client, hub, stored, settings, actorOf(options).person);
     },
     summaries: (settings, options) => summaries(client.desk, settings, options),
     changes: (settings, options) => changes(pool, client.chat, settings, options),

@@ -1,3 +1,4 @@
+import { acting } from "./calls/actor.js";
 import type { CallOptions } from "./calls/settings.js";
 
 /** Yields every page of a list call. A page may be empty although more follow. */
@@ -6,9 +7,10 @@ export async function* pages<Request extends { pageToken?: string }, Page extend
   request: NoInfer<Request>,
   options?: CallOptions,
 ): AsyncGenerator<Page, void> {
+  const bound = acting(options);
   let next = request;
   do {
-    const page = await list(next, options);
+    const page = await list(next, bound);
     next = { ...next, pageToken: page.nextPageToken };
     yield page;
   } while (next.pageToken !== "");

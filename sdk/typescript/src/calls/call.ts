@@ -11,9 +11,11 @@ import {
   RefusedCertificate,
   timedOut,
 } from "../error.js";
+import { type Actor, actorOf, type Person, personOf } from "./actor.js";
 import type { Link, Pool } from "./pool.js";
 import type { CallOptions } from "./settings.js";
 import { fromThrown } from "./status.js";
+import { tokenIsLate, type Tokens } from "./tokens.js";
 
 const BACKOFF_MIN_MS = 20;
 const BACKOFF_MAX_MS = 1_000;
@@ -29,6 +31,8 @@ export interface Plan {
   requestId?: string | undefined;
   /** Overrides whether an error is retried. */
   retries?: (error: EunoeError) => boolean;
+  /** Lets each attempt act as whoever is signed in. Otherwise all act as the person of the first. */
+  isForAnyone?: boolean;
 }
 
 /** What one attempt needs to send its request. */
@@ -37,6 +41,8 @@ export interface Attempt {
   transport: Transport;
   headers: Headers;
   signal: AbortSignal;
+  /** Whom the attempt's token names. */
+  person: Person | undefined;
 }
 
 /** Use it as: `start`, `wait` for the response, `recover` and repeat after a failure, and always `end`. */
@@ -46,10 +52,13 @@ export class Call {
   readonly #pool: Pool;
   readonly #options: CallOptions;
   readonly #plan: Plan;
+  readonly #actor: Actor | undefined;
   #attempt = new AbortController();
   #link: Link | undefined;
   #avoid: Link | undefined;
   #token: string | undefined;
+  /** The token that has just replaced a rejected one. */
+  #renewed: string | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #until: number | undefined;
   #backoffMs = BACKOFF_MIN_MS;
@@ -65,6 +74,7 @@ export class Call {
     this.#pool = pool;
     this.#options = options;
     this.#plan = plan;
+    this.#actor = plan.isForAnyone ? undefined : actorOf(options);
     options.signal?.addEventListener("abort", this.#cancel);
     pool.running.add(this.#cancel);
   }
@@ -79,19 +89,28 @@ export class Call {
     return Math.ceil(Math.max(1, Math.min(this.#remainingMs(), this.#pool.timeouts.attemptMs)));
   }
 
+  /** Gets the token for an attempt, and returns whom it names. */
+  async identify(): Promise<Person | undefined> {
+    if (this.#isCancelled()) throw this.#cancelled();
+    const { tokens } = this.#pool;
+    this.#token = this.#renewed ?? (tokens && (await this.#awaitToken(tokens)));
+    this.#renewed = undefined;
+    const person = this.#token === undefined ? undefined : personOf(this.#token);
+    this.#actor?.admit(person);
+    return person;
+  }
+
   /** Starts an attempt on the best node that can be reached. */
   async start(): Promise<Attempt> {
-    if (this.#isCancelled()) throw this.#cancelled();
+    const person = await this.identify();
     const headers = new Headers();
-    const { tokens } = this.#pool;
-    this.#token = tokens && (await this.#awaitToken(tokens.get()));
     if (this.#token !== undefined) headers.set("authorization", `Bearer ${this.#token}`);
     if (this.#options.traceparent !== undefined) headers.set("traceparent", this.#options.traceparent);
     const late = (): EunoeError =>
       amend(connectFailed("no node could be reached in time"), { code: "DEADLINE_EXCEEDED" });
     const [link, transport] = await this.wait(this.#reach(), this.#remainingMs(), late);
     this.#link = link;
-    return { link, transport, headers, signal: this.#attempt.signal };
+    return { link, transport, headers, signal: this.#attempt.signal, person };
   }
 
   /** Waits for `work`, unless the attempt times out or the call is cancelled. */
@@ -140,7 +159,8 @@ export class Call {
     if (this.#isCancelled()) throw this.#report(this.#cancelled());
     this.#attempt.abort();
     this.#attempt = new AbortController();
-    [this.#avoid, this.#link] = [link, undefined];
+    this.#avoid = link;
+    this.#link = undefined;
     const isNodeAtFault = !error.fromNode || (error.code === "UNAVAILABLE" && error.outcome === "no_effect");
     if (link && error.retryable && error.retryAfterMs === undefined && isNodeAtFault)
       this.#pool.penalise(link);
@@ -219,11 +239,11 @@ export class Call {
     throw failure;
   }
 
-  #awaitToken(token: Promise<string>): Promise<string> {
-    return this.wait(token, this.#pool.timeouts.attemptMs, () => {
-      this.#pool.tokens?.discard(undefined);
-      const description = "the token function did not return in time";
-      return new EunoeError({ code: "UNAUTHENTICATED", reason: "TOKEN_UNAVAILABLE", description });
+  #awaitToken(tokens: Tokens): Promise<string> {
+    const asking = tokens.get();
+    return this.wait(asking, this.#pool.timeouts.attemptMs, () => {
+      tokens.abandon(asking);
+      return tokenIsLate();
     });
   }
 
@@ -232,9 +252,10 @@ export class Call {
     const { tokens } = this.#pool;
     if (tokens === undefined || this.#hasRenewed) return false;
     this.#hasRenewed = true;
-    tokens.discard(this.#token);
     try {
-      return (await this.#awaitToken(tokens.get())) !== this.#token;
+      const token = await this.#awaitToken(tokens);
+      if (token !== this.#token) this.#renewed = token;
+      return token !== this.#token;
     } catch (error) {
       throw this.#report(fromThrown(error));
     }

@@ -13,6 +13,7 @@ const NO_TOKEN = ["TOKEN_UNAVAILABLE", "BAD_CONTEXT", "TOKEN_MALFORMED"];
 /** Whether the same read may succeed later. */
 export function isTemporary(pool: Pool, error: EunoeError): boolean {
   if (error.retryable) return true;
+  if (error.reason === "PERSON_CHANGED") return false;
   if (error.code === "UNAUTHENTICATED" || error.reason === "BAD_CONTEXT") return pool.tokens?.canChange === true;
   if (["CALL_CANCELLED", "REQUEST_MALFORMED", "UNIMPLEMENTED"].includes(error.reason)) return false;
   // A proxy without a backend may answer with any status.

@@ -1,21 +1,26 @@
 import { badContext, EunoeError } from "../error.js";
+import { type Person, personOf } from "./actor.js";
 
 const TOKEN_BYTES_MAX = 12_288;
 
 /**
- * A JWT from the cluster's issuer, or a function that returns one. The function is called before the first
- * call, and again whenever a node rejects the token, for example because it has expired.
+ * A JWT from the cluster's issuer, or a function that returns the one of whoever is signed in. The function is
+ * called for every call and every connection of a stream, so it should cache its token until that nearly expires.
  */
 export type TokenSource = string | (() => string | Promise<string>);
 
-/** The caller's current token. Concurrent calls share one request for a new one. */
+/** Asks for the caller's token, and keeps none. Concurrent calls share an ask that has not returned yet. */
 export class Tokens {
+  /** Called whenever an ask names a person, before any call gets the token. */
+  readonly watchers = new Set<(person: Person) => void>();
+  /** The person whom the newest usable answer named. */
+  person: Person | undefined;
+  /** The ask that has not returned yet. */
+  asking: Promise<string> | undefined;
   readonly #source: TokenSource;
-  #current: Promise<string> | undefined;
-  #loaded: string | undefined;
 
   constructor(source: TokenSource) {
-    if (typeof source === "string") clean(source);
+    if (typeof source === "string") this.person = personOf(clean(source));
     this.#source = source;
   }
 
@@ -25,29 +30,51 @@ export class Tokens {
   }
 
   get(): Promise<string> {
-    this.#current ??= this.#load();
-    return this.#current;
+    if (typeof this.#source === "string") return Promise.resolve(clean(this.#source));
+    if (this.asking) return this.asking;
+    const asking: Promise<string> = ask(this.#source).then(
+      (token) => {
+        // An abandoned ask may name a person who has signed out since.
+        if (this.asking !== asking) throw tokenIsLate();
+        this.#note(personOf(token));
+        this.abandon(asking);
+        return token;
+      },
+      (error: unknown) => {
+        this.abandon(asking);
+        throw error;
+      },
+    );
+    this.asking = asking;
+    return asking;
   }
 
-  /** Makes the next `get` ask the source, unless another call has already replaced `rejected`. */
-  discard(rejected: string | undefined): void {
-    if (this.#loaded === rejected) this.#current = this.#loaded = undefined;
+  /** Makes the next `get` ask again. */
+  abandon(asking: Promise<string>): void {
+    if (this.asking === asking) this.asking = undefined;
   }
 
-  async #load(): Promise<string> {
-    const source = this.#source;
-    try {
-      this.#loaded = clean(
-        await Promise.resolve().then(() => (typeof source === "string" ? source : source())),
-      );
-      return this.#loaded;
-    } catch (cause) {
-      this.discard(undefined);
-      if (cause instanceof EunoeError) throw cause;
-      // The function's own error could quote a token.
-      const description = "the token function failed";
-      throw new EunoeError({ code: "UNAUTHENTICATED", reason: "TOKEN_UNAVAILABLE", description });
-    }
+  #note(person: Person | undefined): void {
+    if (person === undefined) return;
+    this.person = person;
+    for (const watcher of [...this.watchers]) watcher(person);
+  }
+}
+
+export function tokenIsLate(): EunoeError {
+  return unavailable("the token function did not return in time");
+}
+
+function unavailable(description: string): EunoeError {
+  return new EunoeError({ code: "UNAUTHENTICATED", reason: "TOKEN_UNAVAILABLE", description });
+}
+
+async function ask(source: () => string | Promise<string>): Promise<string> {
+  try {
+    return clean(await source());
+  } catch (cause) {
+    // The function's own error could quote a token.
+    throw cause instanceof EunoeError ? cause : unavailable("the token function failed");
   }
 }
 

@@ -1,4 +1,5 @@
 // One conversation for one author, with plain values instead of protobuf messages.
+import { acting, Actor, type Person } from "../calls/actor.js";
 import { checkAppendOptions, checkKeys } from "../calls/keys.js";
 import { newRequestId } from "../calls/requests.js";
 import type { CallOptions } from "../calls/settings.js";
@@ -58,6 +59,8 @@ export class OpenConversation {
   readonly #client: Client;
   readonly #target: { conversation: pb.ConversationName; purpose: string };
   readonly #author: pb.Participant | undefined;
+  /** The person who opened it, unless it has an `author`. */
+  readonly #person: Person | undefined;
   readonly #visitors: string[];
   readonly #erasureRequestId = newRequestId();
   readonly #hub: Hub;
@@ -72,9 +75,13 @@ export class OpenConversation {
   /** Resolves after the waiting messages, with whether one of them failed and may yet be stored. */
   #queue: Promise<boolean> | undefined;
 
-  constructor(client: Client, hub: Hub, stored: pb.Conversation, { purpose, author }: ConversationOptions) {
-    ({ id: this.id, title: this.title } = stored);
-    [this.#client, this.#hub] = [client, hub];
+  constructor(client: Client, hub: Hub, stored: pb.Conversation, settings: ConversationOptions, opener?: Person) {
+    const { purpose, author } = settings;
+    this.id = stored.id;
+    this.title = stored.title;
+    this.#client = client;
+    this.#hub = hub;
+    this.#person = author === undefined ? opener : undefined;
     this.#target = { conversation: byId(stored.id), purpose };
     this.#author = author;
     const people = author?.kind === pb.ParticipantKind.VISITOR ? [author] : stored.participants;
@@ -114,7 +121,7 @@ export class OpenConversation {
   }
 
   async #enqueue(draft: Draft, options?: CallOptions, annotation?: AnnotationDraft): Promise<PlainAck> {
-    const sent = this.#append(this.#queue, draft, options, annotation);
+    const sent = this.#append(this.#queue, draft, this.#bind(options), annotation);
     const queue = sent.then(() => false, blocksLater);
     this.#queue = queue;
     try {
@@ -163,13 +170,15 @@ export class OpenConversation {
   /** Returns the content of a message's attachment. */
   async download(attachmentId: string, options?: CallOptions): Promise<Blob> {
     const chunks = [];
-    for await (const chunk of this.#client.chat.download({ ...this.#target, attachmentId }, options)) chunks.push(chunk);
+    const request = { ...this.#target, attachmentId };
+    for await (const chunk of this.#client.chat.download(request, this.#bind(options))) chunks.push(chunk);
     return new Blob(chunks);
   }
 
   /** Records that the author has read up to a message, by default the newest. */
   async markRead(seq = 0, options?: CallOptions): Promise<void> {
-    await this.#client.desk.markRead({ ...this.#target, subject: this.#author?.subject, seq: BigInt(seq) }, options);
+    const request = { ...this.#target, subject: this.#author?.subject, seq: BigInt(seq) };
+    await this.#client.desk.markRead(request, this.#bind(options));
   }
 
   /** Removes all handlers. The conversation stays open. */
@@ -182,7 +191,7 @@ export class OpenConversation {
   /** Closes the conversation permanently and for everyone, after the messages that wait to be sent. */
   async closeConversation(options?: CallOptions): Promise<void> {
     await this.#queue;
-    await this.#client.chat.closeConversation(this.#target, options);
+    await this.#client.chat.closeConversation(this.#target, this.#bind(options));
   }
 
   /**
@@ -200,14 +209,18 @@ export class OpenConversation {
     const target = { case: "subject", value: subject } as const;
     // A message that arrived after the erasure could store the visitor again.
     await this.#queue;
-    const { erasure, ticket } = await this.#client.erasures.request({ ...request, target }, options);
+    const { erasure, ticket } = await this.#client.erasures.request({ ...request, target }, this.#bind(options));
     return { erasureId: erasure.id, ticket, state: label(ErasureState, erasure.state) };
+  }
+
+  #bind(options: CallOptions | undefined): CallOptions {
+    return acting(options, new Actor(this.#person));
   }
 
   async #list(view: pb.ListMessagesRequest["view"], options?: CallOptions): Promise<PlainMessage[]> {
     const all: PlainMessage[] = [];
     const request = { ...this.#target, view, pageSize: 1_000 };
-    for await (const message of this.#client.chat.messages(request, options)) all.push(plainMessage(message));
+    for await (const message of this.#client.chat.messages(request, this.#bind(options))) all.push(plainMessage(message));
     return all;
   }
 
@@ -222,7 +235,9 @@ export class OpenConversation {
       const description = "an earlier message of this conversation failed; repeat that one first";
       throw new EunoeError({ code: "ABORTED", reason: "EARLIER_REFUSED", description, retryable: true, requestId });
     }
-    const [{ chat }, { pool }, { files = [] }] = [this.#client, this.#hub, draft];
+    const { chat } = this.#client;
+    const { pool } = this.#hub;
+    const { files = [] } = draft;
     const address = { conversationId: this.id, purpose: this.#target.purpose, author: this.#author };
     const parts = annotation || (draft.text === "" && files.length > 0) ? [] : [text(draft.text)];
     try {
@@ -247,7 +262,8 @@ export class OpenConversation {
       if (this.#handlers.error.size === 0) warn(`a conversation's events have stopped: ${cause.message}`);
       this.#handlers.error.emit(cause);
     };
-    const feed = (this.#feed = new Feed(this.#hub, this.#client.chat, this.#target, { connection, error }));
+    const feed = new Feed(this.#hub, this.#client.chat, this.#target, this.#person, { connection, error });
+    this.#feed = feed;
     connection("connecting");
     return feed;
   }

@@ -1,6 +1,7 @@
 // One subscription for all handlers of a conversation. It starts now, and a handler reads earlier messages in pages.
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
+import { acting, Actor, type Person } from "../calls/actor.js";
 import type { CallOptions } from "../calls/settings.js";
 import { fromThrown } from "../calls/status.js";
 import { isTemporary, pause } from "../calls/temporary.js";
@@ -54,6 +55,7 @@ export class Feed implements Subscriber {
     private readonly hub: Hub,
     readonly chat: Chat,
     readonly target: Subscriber["target"],
+    readonly person: Person | undefined,
     private readonly report: { connection: (state: ConnectionState) => void; error: (error: EunoeError) => void },
   ) {}
 
@@ -97,7 +99,7 @@ export class Feed implements Subscriber {
     const { signal } = this.#stopped;
     for (await this.#started; !signal.aborted; await pause(this.hub.pool, signal)) {
       try {
-        return await read({ signal });
+        return await read(acting({ signal }, new Actor(this.person)));
       } catch (thrown) {
         const error = fromThrown(thrown);
         if (error.reason === "CALL_CANCELLED") break;
@@ -130,7 +132,8 @@ export class Feed implements Subscriber {
 
   onError(error: EunoeError): void {
     if (this.isStopped) return;
-    if (!error.retryable && error.fromNode && UNREADABLE.includes(error.code)) this.#emit("reset", { cause: "gone" });
+    const isRefused = !error.retryable && error.fromNode && UNREADABLE.includes(error.code);
+    if (isRefused || error.reason === "PERSON_CHANGED") this.#emit("reset", { cause: "gone" });
     this.report.error(error);
     if (!error.retryable) this.stop();
   }

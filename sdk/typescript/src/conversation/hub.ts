@@ -1,6 +1,7 @@
 // The one stream on which a client follows all its conversations. It outlasts every temporary failure.
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
+import { acting, Actor, differ, type Person, personChanged } from "../calls/actor.js";
 import { type Attempt, Call } from "../calls/call.js";
 import type { Link, Pool } from "../calls/pool.js";
 import { conversationIdOf } from "../calls/requests.js";
@@ -24,6 +25,8 @@ export type ConnectionState = "connecting" | "connected" | "offline" | "stopped"
 /** Follows one conversation from the time of its first event. */
 export interface Subscriber {
   readonly target: { conversation: pb.ConversationName; purpose: string };
+  /** If it is set, the subscriber ends when another person is signed in. */
+  readonly person?: Person | undefined;
   /** After `closed`, it must call `remove` or `add`. */
   onEvent(event: pb.TailConversationResponse["event"]): void;
   onConnection(state: ConnectionState): void;
@@ -57,12 +60,20 @@ export class Hub {
   /** The conversation to whose leader the stream has moved. After a failure, the nodes take turns again. */
   #guide: string | undefined;
   #reviewAt = 0;
+  /** Whose token has opened the current stream. */
+  #person: Person | undefined;
 
   constructor(readonly pool: Pool) {
     pool.running.add(() => {
       for (const { timer } of this.#entries.values()) clearTimeout(timer);
       for (const subscriber of [...this.#entries.keys()]) subscriber.onConnection("stopped");
       this.#entries.clear();
+    });
+    let previous: Person | undefined;
+    pool.tokens?.watchers.add((person) => {
+      if (differ(this.#person, person)) this.#restart?.abort();
+      if (person !== previous) this.#dismissAllBut(person);
+      previous = person;
     });
   }
 
@@ -93,6 +104,11 @@ export class Hub {
     this.#update();
   }
 
+  #dismissAllBut(person: Person | undefined): void {
+    const others = [...this.#entries.values()].filter(({ subscriber }) => differ(subscriber.person, person));
+    for (const entry of others) this.#report(entry, personChanged());
+  }
+
   #wanted(): Entry[] {
     return [...this.#entries.values()].filter(({ timer }) => timer === undefined);
   }
@@ -103,7 +119,9 @@ export class Hub {
     if (wanted.length === 0) return this.#restart?.abort();
     if (this.#restart === undefined) return void this.#run();
     if (this.#unsubscribed.length === 0 && wanted.every(({ id }) => id !== undefined)) return;
-    if (this.#send) this.#send();
+    // A new stream asks who is signed in.
+    const hasStranger = wanted.some(({ subscriber }) => differ(subscriber.person, this.#person));
+    if (this.#send && !hasStranger) this.#send();
     else this.#restart.abort();
   }
 
@@ -111,7 +129,7 @@ export class Hub {
     while (this.#wanted().length > 0) {
       const { signal } = (this.#restart = new AbortController());
       const retries = (error: EunoeError): boolean => isTemporary(this.pool, error);
-      const call = new Call(this.pool, { signal }, { conversationId: this.#guide, retries });
+      const call = new Call(this.pool, { signal }, { conversationId: this.#guide, retries, isForAnyone: true });
       try {
         for (;;) {
           await this.#stream(call).catch((thrown: unknown) => {
@@ -135,7 +153,10 @@ export class Hub {
     const { attemptMs, silenceMs } = this.pool.timeouts;
     try {
       const attempt = await call.start();
-      const { link, transport, headers, signal } = attempt;
+      const { link, transport, headers, signal, person } = attempt;
+      if (differ(person, this.pool.tokens?.person)) throw interrupted("another person has signed in");
+      this.#person = person;
+      this.#dismissAllBut(person);
       const requests = this.#requests(link.streamsRequests, signal);
       const opening = transport.stream(pb.ChatService.method.tailConversations, signal, undefined, headers, requests);
       const responses = (await call.wait(opening, attemptMs)).message[Symbol.asyncIterator]();
@@ -149,12 +170,14 @@ export class Hub {
     } finally {
       for (const entry of this.#subscribed.values()) entry.id = undefined;
       this.#subscribed.clear();
-      [this.#unsubscribed, this.#send] = [[], undefined];
+      this.#unsubscribed = [];
+      this.#send = undefined;
+      this.#person = undefined;
     }
   }
 
   /** Moves the stream if another node is a better place for it. Events keep arriving until that node has answered. */
-  async #review({ link, signal }: Attempt): Promise<void> {
+  async #review({ link, signal, person }: Attempt): Promise<void> {
     this.#reviewAt = performance.now() + REVIEW_MS;
     const entries = [...this.#subscribed.values()];
     const seats = entries.map(({ subscriber: { target }, isAnswered }) => ({
@@ -164,7 +187,7 @@ export class Hub {
     const guide = chooseGuide(this.pool, link, seats);
     if (guide === undefined) return;
     this.#reviewAt = Infinity;
-    const isServed = await leaderServes(this.pool, guide, signal);
+    const isServed = await leaderServes(this.pool, guide, acting({ signal }, new Actor(person)));
     this.#reviewAt = performance.now() + TRIAL_PAUSE_MS;
     if (!isServed || signal.aborted) return;
     this.#guide = conversationIdOf(guide.target);
@@ -178,7 +201,8 @@ export class Hub {
       const changed = new Promise<void>((resolve) => (wake = resolve));
       if (staysOpen) this.#send = wake;
       const added = this.#wanted().filter(({ id }) => id === undefined);
-      const [subscribe, unsubscribe] = [added.map((entry) => this.#subscription(entry)), this.#unsubscribed.splice(0)];
+      const subscribe = added.map((entry) => this.#subscription(entry));
+      const unsubscribe = this.#unsubscribed.splice(0);
       while (subscribe.length + unsubscribe.length > 0) {
         const { tenant } = this.pool;
         yield { tenant, subscribe: subscribe.splice(0, CHANGES_MAX), unsubscribe: unsubscribe.splice(0, CHANGES_MAX) };
@@ -209,7 +233,8 @@ export class Hub {
         this.pool.learn(conversationIdOf(entry.subscriber.target), leader || link.address);
       }
       entry.isAnswered = true;
-      [entry.position, entry.failures] = [outcome.value.position || entry.position, 0];
+      entry.position = outcome.value.position || entry.position;
+      entry.failures = 0;
       entry.subscriber.onConnection("connected");
       return entry.subscriber.onEvent(outcome.value.event);
     }

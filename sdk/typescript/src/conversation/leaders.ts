@@ -2,6 +2,7 @@
 import { Call } from "../calls/call.js";
 import type { Link, Pool } from "../calls/pool.js";
 import { conversationIdOf } from "../calls/requests.js";
+import type { CallOptions } from "../calls/settings.js";
 import { only } from "../calls/stream.js";
 import * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
 
@@ -26,10 +27,10 @@ export function chooseGuide(pool: Pool, current: Link, seats: readonly Seat[]): 
  * Subscribes on the leader until the first event, and returns whether it accepted and named no other node. A
  * connection alone would not show that, and a browser cannot even open one without a call.
  */
-export async function leaderServes(pool: Pool, { target, leader }: Seat, signal: AbortSignal): Promise<boolean> {
+export async function leaderServes(pool: Pool, { target, leader }: Seat, options: CallOptions): Promise<boolean> {
   const conversationId = conversationIdOf(target);
   const { attemptMs } = pool.timeouts;
-  const call = new Call(pool, { signal }, { conversationId, retries: () => false });
+  const call = new Call(pool, options, { conversationId, retries: () => false });
   try {
     const attempt = await call.start();
     if (attempt.link !== leader) return false;

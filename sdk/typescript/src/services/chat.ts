@@ -1,5 +1,6 @@
 import type { MessageInitShape as Init } from "@bufbuild/protobuf";
 
+import { acting } from "../calls/actor.js";
 import { checkAppendOptions } from "../calls/keys.js";
 import type { Pool } from "../calls/pool.js";
 import { prepare } from "../calls/requests.js";
@@ -65,7 +66,8 @@ export interface Chat extends Service<typeof pb.ChatService, (typeof REPLACED)[n
 
 export function bindChat(pool: Pool): Chat {
   const rpcs = bind(pool, pb.ChatService, REPLACED);
-  const listMessages: Chat["listMessages"] = async (request, options) => {
+  const listMessages: Chat["listMessages"] = async (request, given) => {
+    const options = acting(given);
     if (request.view?.case === "repliesTo") await requireParents(pool, options);
     const name = request.conversation?.name;
     const plan = { conversationId: name?.case === "id" ? name.value : undefined };
@@ -76,7 +78,8 @@ export function bindChat(pool: Pool): Chat {
     listMessages,
     create: async (request, options) =>
       present((await rpcs.createConversation(request, options)).conversation),
-    async append(init, options) {
+    async append(init, given) {
+      const options = acting(given);
       checkAppendOptions(options);
       const message = prepare(pb.MessageInputSchema, init, pool.tenant);
       await requireFields(pool, [message], options);
@@ -84,7 +87,8 @@ export function bindChat(pool: Pool): Chat {
       const { response } = await unary(pool, pb.ChatService.method.appendMessage, { message }, options, plan);
       return present(response.ack);
     },
-    async appendMany(inits, options) {
+    async appendMany(inits, given) {
+      const options = acting(given);
       checkAppendOptions(options);
       const messages = inits.map((init) => prepare(pb.MessageInputSchema, init, pool.tenant));
       await requireFields(pool, messages, options);
@@ -92,7 +96,7 @@ export function bindChat(pool: Pool): Chat {
     },
     messages: items(listMessages, (page) => page.messages),
     conversations: items(rpcs.listConversations, (page) => page.conversations),
-    tail: (request, options) => openTail(pool, request, options),
+    tail: (request, options) => openTail(pool, request, acting(options)),
     upload: (header, content, options) => upload(pool, header, content, options),
     download: (request, options) => download(pool, request, options),
   };
