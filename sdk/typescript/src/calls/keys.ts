@@ -95,6 +95,6 @@ function isBlank(value: unknown): boolean {
   return isObject(value) ? Object.values(value).every((item) => item === undefined) : !value;
 }
 
-function isObject(value: unknown): value is Record<string, unknown> {
+export function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !ArrayBuffer.isView(value);
 }

@@ -11,6 +11,7 @@ import {
 import { malformed } from "../error.js";
 import { ConversationNameSchema } from "../generated/eunoe/chat/v1/chat_pb.js";
 import { checkRequest } from "./keys.js";
+import { resolveLabels } from "./labels.js";
 
 /**
  * Copies a request, so that the caller cannot change it between attempts. Sets its tenant, and generates its
@@ -22,9 +23,10 @@ export function prepare<Schema extends DescMessage>(
   tenant: string,
 ): MessageShape<Schema> {
   checkRequest(schema, request);
+  const resolved = resolveLabels(schema, request);
   let copy: MessageShape<Schema>;
   try {
-    copy = fromBinary(schema, toBinary(schema, create(schema, request)));
+    copy = fromBinary(schema, toBinary(schema, create(schema, resolved)));
   } catch (cause) {
     // The encoder's text quotes the value.
     const field =
