@@ -1,9 +1,11 @@
 import { acting, actorOf } from "./calls/actor.js";
 import type { Pool } from "./calls/pool.js";
+import { newRequestId } from "./calls/requests.js";
 import { bind, type Service } from "./calls/service.js";
 import type { CallOptions } from "./calls/settings.js";
 import { withToken } from "./calls/temporary.js";
 import { type Change, changes, type ChangesOptions } from "./conversation/changes.js";
+import { type ConsentOptions, giveConsent } from "./conversation/consent.js";
 import { OpenConversation } from "./conversation/conversation.js";
 import { Hub } from "./conversation/hub.js";
 import { type ConversationOptions, findOrCreate } from "./conversation/open.js";
@@ -46,6 +48,8 @@ export interface Client {
   readonly cluster: Service<typeof ClusterService>;
   /** Opens or creates a conversation, and returns an object that sends and follows its messages. */
   conversation(settings: ConversationOptions, options?: CallOptions): Promise<OpenConversation>;
+  /** Records the notice as shown, and a consent even after a withdrawal. Call it only when the person has just agreed. */
+  consent(settings: ConsentOptions, options?: CallOptions): Promise<void>;
   /** Yields a person's conversations with previews and unread counts, newest activity first. One call gets 50. */
   summaries(settings: SummaryOptions, options?: CallOptions): AsyncGenerator<PlainSummary, void>;
   /** Yields every new message of the tenant at least once, in order for each conversation (role platform). */
@@ -77,6 +81,11 @@ export function createClient(pool: Pool): Client {
       const options = acting(given);
       const stored = await withToken(pool, () => findOrCreate(client, settings, options), options);
       return new OpenConversation(client, hub, stored, settings, actorOf(options).person);
+    },
+    consent(settings, given) {
+      const options = acting(given);
+      const requestId = newRequestId();
+      return withToken(pool, () => giveConsent(client, settings, options, requestId), options);
     },
     summaries: (settings, options) => summaries(client.desk, settings, options),
     changes: (settings, options) => changes(pool, client.chat, settings, options),

@@ -7,6 +7,7 @@ export type { TokenSource } from "./calls/tokens.js";
 export type { Client } from "./client.js";
 export type { AnnotationDraft, Draft, OpenConversation, PlainErasure } from "./conversation/conversation.js";
 export type { Change, ChangesOptions, Positions } from "./conversation/changes.js";
+export type { Consent, ConsentOptions } from "./conversation/consent.js";
 export type { ConversationEvents, ConversationView } from "./conversation/events.js";
 export type { ConnectionState } from "./conversation/hub.js";
 export type { ConversationOptions } from "./conversation/open.js";

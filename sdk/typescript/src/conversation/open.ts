@@ -6,19 +6,23 @@ import { fromThrown } from "../calls/status.js";
 import type { Client } from "../client.js";
 import { EunoeError, malformed, present } from "../error.js";
 import * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
-import { ConsentMethod } from "../generated/eunoe/rights/v1/consent_pb.js";
 import { byId, byRef } from "../input.js";
-import type { Label } from "./plain.js";
+import { type Consent, type ConsentFields, consentFields, onlyUndecided, recordChoices } from "./consent.js";
 import { entriesOf } from "./summaries.js";
 
-const KEYS = ["purpose", "current", "name", "id", "ref", "title", "notice", "consent", "author"];
+const KEYS = ["purpose", "current", "ownName", "name", "id", "ref", "title", "notice", "consent", "author"];
 
-/** Names a conversation by exactly one of `current`, `name`, `id` and `ref`. */
+/** Marks options that are used without the person's action, so that their consent changes no decision. */
+export const UNPROMPTED = Symbol("unprompted");
+
+/** Names a conversation by exactly one of `current`, `ownName`, `name`, `id` and `ref`. */
 export interface ConversationOptions {
   /** The purpose of every read and write. */
   purpose: string;
   /** Opens the newest open conversation that is about the visitor, or creates one if they have none. */
   current?: boolean | undefined;
+  /** Creates or opens the conversation with this name among the visitor's own. It is the same in every SDK. */
+  ownName?: string | undefined;
   /**
    * Creates the conversation, or opens the one that was created under this name. With a visitor's token, each
    * visitor has their own names. A platform's names are shared by its tenant. It must not identify a person.
@@ -32,34 +36,77 @@ export interface ConversationOptions {
   title?: string | undefined;
   /** Records that the visitor was shown the current version of this notice. */
   notice?: string | undefined;
-  /** Records a consent, even after a withdrawal. Pass it only when the visitor has just given it. */
-  consent?: { purposes: string[]; method: Exclude<Label<typeof ConsentMethod>, "unspecified"> } | undefined;
+  /**
+   * Records a consent. With `current`, it does so only for the purposes about which the visitor has no decision.
+   * With a new `ownName`, `name` or `ref`, it also undoes a withdrawal.
+   */
+  consent?: Consent | undefined;
   /** Who writes, such as `visitor("visitor/1")`. Default: the person whom the token names. */
   author?: pb.Participant | undefined;
 }
 
+/** What a new conversation gets besides its name. */
+interface Opening {
+  client: Client;
+  settings: ConversationOptions;
+  choices: ConsentFields;
+  options: CallOptions | undefined;
+}
+
 export async function findOrCreate(
   client: Client,
-  settings: ConversationOptions,
+  settings: ConversationOptions & { [UNPROMPTED]?: boolean },
   options?: CallOptions,
 ): Promise<pb.Conversation> {
-  checkKeys({ name: "the conversation's options", keys: KEYS, isOfMessage: true }, settings);
-  const { purpose, name, id, ref, title, notice, consent, author } = settings;
-  const given = [name, id, ref, settings.current ? "current" : undefined].filter((it) => it !== undefined);
-  if (given.length !== 1 || !given[0]) throw malformed("a conversation needs exactly one of current, name, id and ref");
-  if (consent !== undefined && notice === undefined) throw malformed("a consent needs its notice", "notice");
-  const isVisitor = author?.kind === pb.ParticipantKind.VISITOR;
-  if (settings.current) {
-    if (author !== undefined && !isVisitor) throw malformed("only a visitor has a current conversation", "author");
-    return findOrCreateCurrent(client, { ...settings, current: undefined }, options);
-  }
-  if (name === undefined && !(ref !== undefined && isVisitor)) {
+  checkSettings(settings);
+  const { purpose, current, ownName, name, id, ref, notice, author } = settings;
+  if (id !== undefined || (ref !== undefined && !isVisitor(author))) {
     if (notice !== undefined) throw malformed("a notice needs a name, or a ref and a visitor as author", "notice");
-    const conversation = id === undefined ? byRef(given[0]) : byId(id);
+    const conversation = id === undefined ? byRef(ref ?? "") : byId(id);
     return present((await client.chat.getConversation({ conversation, purpose }, options)).conversation);
   }
+  let choices = consentFields(settings.consent);
+  try {
+    if (current || settings[UNPROMPTED]) choices = await onlyUndecided(client, choices, author?.subject, options);
+    const opening = { client, settings, choices, options };
+    if (current) return await findOrCreateCurrent(opening);
+    return await create(opening, ownName === undefined ? name : await requestIdFor(ownName, author));
+  } catch (thrown) {
+    const { code, field = "" } = fromThrown(thrown);
+    if (author !== undefined || code !== "INVALID_ARGUMENT" || !/(participants|subject)$/.test(field)) throw thrown;
+    throw malformed('a caller who is not the visitor must name them, such as visitor("visitor/1")', "author");
+  }
+}
+
+function checkSettings(settings: ConversationOptions): void {
+  checkKeys({ name: "the conversation's options", keys: KEYS, isOfMessage: true }, settings);
+  const { current, ownName, name, id, ref, notice, consent, author } = settings;
+  const given = [ownName, name, id, ref, current ? "current" : undefined].filter((it) => it !== undefined);
+  if (given.length !== 1 || !given[0]) {
+    throw malformed("a conversation needs exactly one of current, ownName, name, id and ref");
+  }
+  if (consent !== undefined && notice === undefined) throw malformed("a consent needs its notice", "notice");
+  if (typeof author === "string") {
+    throw malformed("must not be a string; use visitor(subject), agent(subject) or bot(subject)", "author");
+  }
+  if ((current || ownName !== undefined) && author !== undefined && !isVisitor(author)) {
+    throw malformed(`only a visitor has ${current ? "a current conversation" : "own names"}`, "author");
+  }
+}
+
+function isVisitor(participant: pb.Participant | undefined): boolean {
+  return participant?.kind === pb.ParticipantKind.VISITOR;
+}
+
+function isUsable({ state, contentState }: pb.Conversation): boolean {
+  return state === pb.ConversationState.OPEN && contentState === pb.ContentState.OK;
+}
+
+async function create(opening: Opening, requestId: string | undefined): Promise<pb.Conversation> {
+  const { client, choices, options } = opening;
+  const { purpose, ref, title, notice, author } = opening.settings;
   const conversation = {
-    requestId: name,
+    requestId,
     externalRef: ref,
     title,
     profile: pb.Profile.SUPPORT,
@@ -68,78 +115,57 @@ export async function findOrCreate(
   };
   const { conversation: stored } = await (notice === undefined
     ? client.chat.createConversation(conversation, options)
-    : client.consents.startConversation({ conversation, notice, ...consentFields(consent) }, options));
-  if (isVisitor) requireOwn(present(stored), author);
+    : client.consents.startConversation({ conversation, notice, ...choices }, options));
+  if (author && isVisitor(author)) requireOwn(present(stored), author);
   return present(stored);
 }
 
-function isUsable({ state, contentState }: pb.Conversation): boolean {
-  return state === pb.ConversationState.OPEN && contentState === pb.ContentState.OK;
+/** Returns the visitor's newest open conversation if they have one, and otherwise the id of their newest. */
+export async function findCurrent(
+  client: Client,
+  { purpose, author }: ConversationOptions,
+  options?: CallOptions,
+): Promise<{ open?: pb.Conversation; newest: string }> {
+  let newest = "";
+  for await (const entry of entriesOf(client.desk, { purpose, subject: author?.subject, ownOnly: true }, options)) {
+    const conversation = present(entry.conversation);
+    newest ||= conversation.id;
+    if (isUsable(conversation)) return { open: conversation, newest };
+  }
+  return { newest };
 }
 
-async function findOrCreateCurrent(
-  client: Client,
-  settings: ConversationOptions,
-  options?: CallOptions,
-): Promise<pb.Conversation> {
-  const { purpose, author, consent } = settings;
-  const create = (name: string): Promise<pb.Conversation> => findOrCreate(client, { ...settings, name }, options);
+async function findOrCreateCurrent(opening: Opening): Promise<pb.Conversation> {
+  const { client, settings, choices, options } = opening;
+  const { notice, author } = settings;
   for (let isFirst = true; ; isFirst = false) {
-    let newest = "";
-    let open: pb.Conversation | undefined;
-    try {
-      for await (const entry of entriesOf(client.desk, { purpose, subject: author?.subject, ownOnly: true }, options)) {
-        const conversation = present(entry.conversation);
-        if (isUsable(conversation)) open = conversation;
-        if (open) break;
-        newest ||= conversation.id;
-      }
-    } catch (error) {
-      if (consent === undefined || fromThrown(error).code !== "FAILED_PRECONDITION") throw error;
-      // The consent may follow a withdrawal, which only a new name undoes.
-      return create(newRequestId());
-    }
+    const { open, newest } = await findCurrent(client, settings, options);
     if (open) {
-      const visitor = author ?? open.participants.find(({ kind }) => kind === pb.ParticipantKind.VISITOR);
-      await recordChoices(client, { ...settings, author: visitor }, options);
+      const subject = (author ?? open.participants.find(isVisitor))?.subject;
+      if (notice !== undefined) await recordChoices(client, { ...choices, notice, subject }, options);
       return open;
     }
-    if (!isFirst) return create(newRequestId());
+    if (!isFirst) return create(opening, newRequestId());
     // Tabs that do this at the same time choose the same name, and so get one conversation.
-    const created = await create(await nameAfter(newest, author?.subject)).catch((error: unknown) => {
+    const created = await create(opening, await nameAfter(newest, author)).catch((error: unknown) => {
       if (!["ALREADY_EXISTS", "FAILED_PRECONDITION"].includes(fromThrown(error).code)) throw error;
     });
     if (created && isUsable(created)) return created;
   }
 }
 
-/** Records what starting a conversation would have. */
-async function recordChoices({ consents }: Client, settings: ConversationOptions, options?: CallOptions): Promise<void> {
-  const [{ notice, author }, { consentedPurposes = [], method }] = [settings, consentFields(settings.consent)];
-  if (notice === undefined) return;
-  const shown = { subject: author?.subject, notice };
-  await consents.recordNoticeShown(shown, options);
-  for (const purpose of consentedPurposes) await consents.recordConsent({ ...shown, purpose, method }, options);
-}
-
 /** A platform's names are shared by its tenant, so they must differ by visitor without containing a reference. */
-async function nameAfter(id: string, subject: string | undefined): Promise<string> {
-  if (subject === undefined) return `current/${id}`;
-  const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(subject)));
-  return `current/${id}/${Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
+async function nameAfter(id: string, visitor: pb.Participant | undefined): Promise<string> {
+  return visitor === undefined ? `current/${id}` : `current/${id}/${await sha256(visitor.subject)}`;
 }
 
-function consentFields(consent: ConversationOptions["consent"]): {
-  consentedPurposes?: string[];
-  method?: ConsentMethod;
-} {
-  if (consent === undefined) return {};
-  checkKeys({ name: "the consent", keys: ["purposes", "method"] }, consent);
-  const method = ConsentMethod[String(consent.method).toUpperCase() as keyof typeof ConsentMethod];
-  if (typeof method !== "number" || !Array.isArray(consent.purposes)) {
-    throw malformed('a consent must be like { purposes: ["support"], method: "checkbox" }', "consent");
-  }
-  return { consentedPurposes: consent.purposes, method };
+async function requestIdFor(ownName: string, visitor: pb.Participant | undefined): Promise<string> {
+  return visitor === undefined ? ownName : sha256(`${String([...ownName].length)} ${ownName} ${visitor.subject}`);
+}
+
+async function sha256(text: string): Promise<string> {
+  const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(text)));
+  return Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
 /** A platform that uses one name for two visitors would otherwise show each the other's messages. */

@@ -2,7 +2,7 @@
 import { checkKeys } from "../calls/keys.js";
 import type { CallOptions } from "../calls/settings.js";
 import { fromThrown } from "../calls/status.js";
-import { present } from "../error.js";
+import { malformed, present } from "../error.js";
 import { ConversationState } from "../generated/eunoe/chat/v1/chat_pb.js";
 import type { InboxEntry } from "../generated/eunoe/desk/v1/desk_pb.js";
 import { pages } from "../pages.js";
@@ -32,7 +32,7 @@ export interface PlainSummary {
   unread: number;
 }
 
-/** Yields the entries of all pages. A person who is not stored has none. */
+/** Yields the entries of all pages. A person or a tenant that is not stored has none. */
 export async function* entriesOf(desk: Desk, request: SummaryOptions, options?: CallOptions): AsyncGenerator<InboxEntry, void> {
   checkKeys({ name: "the summaries' options", keys: ["purpose", "subject", "ownOnly"] }, request);
   const { purpose, subject, ownOnly } = request;
@@ -40,7 +40,10 @@ export async function* entriesOf(desk: Desk, request: SummaryOptions, options?: 
     for await (const page of pages(desk.listSummaries, { purpose, subject, ownOnly }, options)) yield* page.entries;
   } catch (thrown) {
     const { code, field } = fromThrown(thrown);
-    if (code !== "NOT_FOUND" || field !== "subject") throw thrown;
+    if (code === "INVALID_ARGUMENT" && field === "subject" && !subject) {
+      throw malformed("must name the person whose conversations are listed, unless a token names them", "subject");
+    }
+    if (code !== "NOT_FOUND" || (field !== "subject" && field !== "tenant")) throw thrown;
   }
 }
 

@@ -1,0 +1,89 @@
+// How a conversation is named, and which consents its opening records, against a real node.
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { test } from "node:test";
+
+import { fromBinary, toBinary } from "@bufbuild/protobuf";
+
+import * as sdk from "../src/node.js";
+import { collect, failure } from "./cluster.js";
+import { clients, connect, connectPage, type Network, path, platform, purpose, stateOf, tokenOf } from "./shop.js";
+
+const consent: sdk.Consent = { purposes: ["news"], method: "checkbox" };
+const load = { purpose, current: true, notice: "chat", consent };
+const withdraw = (subject: string) => platform.consents.withdrawConsent({ subject, purpose: "news" });
+
+/** Removes the field that a node of release 0.3.0 ignores. */
+const oldNode: Network = (method, pass, { body }) => {
+  const schema = { RecordConsent: sdk.RecordConsentRequestSchema, StartConversation: sdk.StartConversationRequestSchema }[method];
+  if (schema === undefined) return pass();
+  const request = fromBinary(schema, (body as Uint8Array).subarray(5));
+  assert.equal(request.ifUndecided, true);
+  const bytes = toBinary(schema, { ...request, ifUndecided: false });
+  const frame = Buffer.concat([Buffer.alloc(5), bytes]);
+  frame.writeUInt32BE(bytes.length, 1);
+  return pass({ body: frame });
+};
+
+for (const caller of ["a visitor", "a platform", "a visitor of an old node"]) {
+  test(`the current chat of ${caller} undoes no withdrawal, and a deliberate consent does`, async () => {
+    const subject = `v/${caller}`;
+    const isPlatform = caller === "a platform";
+    const own = isPlatform ? platform : await connectPage(tokenOf(subject));
+    const client = caller.includes("old") ? await connectPage(tokenOf(subject), oldNode) : own;
+    const open = () => client.conversation({ ...load, author: isPlatform ? sdk.visitor(subject) : undefined });
+    const first = await open();
+    assert.equal(await stateOf(subject), "CONSENTED");
+    await withdraw(subject);
+    assert.equal((await open()).id, first.id);
+    await first.closeConversation();
+    assert.notEqual((await open()).id, first.id);
+    assert.equal(await stateOf(subject), "WITHDRAWN");
+    await own.consent({ notice: "chat", ...consent, subject: isPlatform ? subject : undefined });
+    assert.equal(await stateOf(subject), "CONSENTED");
+  });
+}
+
+test("after a withdrawal of the chat's own purpose, the current chat is refused until the visitor consents", async () => {
+  const client = await connect({ role: "subject", subject: "v/own" });
+  const open = () => client.conversation({ ...load, purpose: "news" });
+  await (await open()).send("Hi");
+  await withdraw("v/own");
+  const error = await failure(open());
+  assert.deepEqual([error.code, error.fromNode, await stateOf("v/own")], ["FAILED_PRECONDITION", true, "WITHDRAWN"]);
+  await client.consent({ notice: "chat", ...consent });
+  assert.deepEqual(await (await open()).history(), []);
+});
+
+test("a consent whose answer is lost does not undo a withdrawal when it is retried", async () => {
+  let isFirst = true;
+  const client = await connectPage(tokenOf("v/retry"), async (method, pass) => {
+    const response = await pass();
+    if (method !== "RecordConsent" || !isFirst) return response;
+    isFirst = false;
+    await response.arrayBuffer();
+    await withdraw("v/retry");
+    throw new TypeError("offline");
+  });
+  await client.consent({ notice: "chat", ...consent });
+  assert.equal(await stateOf("v/retry"), "WITHDRAWN");
+});
+
+test("an own name is one conversation for each visitor, by the rule that the SDKs share", async () => {
+  const open = (subject: string) => platform.conversation({ purpose, ownName: "help 🪁", author: sdk.visitor(subject) });
+  const { id } = await open("v/1");
+  assert.notEqual((await open("v/2")).id, id);
+  const name = createHash("sha256").update("6 help 🪁 v/1").digest("hex");
+  assert.equal((await platform.conversation({ purpose, name, author: sdk.visitor("v/1") })).id, id);
+  const client = await connect({ role: "subject", subject: "v/3" });
+  const own = await client.conversation({ purpose, ownName: "help" });
+  assert.equal((await client.conversation({ purpose, name: "help" })).id, own.id);
+});
+
+test("a new tenant has no summaries, and its first call may open the current chat", async () => {
+  const client = await sdk.connect({ ...(await sdk.readContext({ path })), tenant: "new" });
+  clients.push(client);
+  assert.deepEqual(await collect(client.summaries({ purpose, subject: "v/1" })), []);
+  const chat = await client.conversation({ purpose, current: true, author: sdk.visitor("v/1") });
+  assert.equal((await chat.send("Hi")).seq, 1);
+});
