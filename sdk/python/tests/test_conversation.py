@@ -2,6 +2,7 @@ import asyncio
 import hashlib
 import json
 import queue
+from datetime import datetime
 
 import pytest
 
@@ -147,6 +148,62 @@ def test_current_is_the_open_conversation_or_a_new_one(person, context, connect,
         platform.services.desk.add_participant(guest)
     second.send("newer")
     assert current("visitor/3").id == own.id
+
+
+def test_a_message_has_its_parts_its_edits_and_its_redaction(context, connect):
+    client = connect(context)
+    visitor = eunoe.visitor("visitor/1")
+    chat = client.conversation(own_name="help", title="Kites", author=visitor, purpose="support")
+    assert chat.title == client.conversation(id=chat.id, purpose="support").title == "Kites"
+    first = chat.send("Which kite?")
+    assert first["state"] == "ok"
+    file = eunoe.File("a.txt", b"abc", "text/plain")
+    chat.send("red", eunoe.data("application/x-button", b"\xff\0"), eunoe.quote(first["id"]), files=[file])
+    last = chat.send("oops")
+    chat.annotate(first["id"], "vote", "up")
+    client.edit(chat.id, 1, visitor, "Which colour?", purpose="support")
+    client.redact(chat.id, message_id=last["id"], reason="withdrawn", purpose="support")
+    edited, button, redacted = chat.history()
+    [attachment] = button["attachments"]
+    assert button["parts"] == [
+        {"type": "text", "text": "red"},
+        {"type": "data", "content_type": "application/x-button", "base64": "/wA="},
+        {"type": "quote", "message_id": first["id"]},
+        {"type": "attachment", "id": attachment["id"], "name": "a.txt", "content_type": "text/plain", "size": 3},
+    ]
+    assert chat.download(attachment) == chat.download(button["parts"][3]) == b"abc"
+    assert [button[it] for it in ("subject", "edits", "edit_time", "redaction")] == ["visitor/1", 0, None, None]
+    assert edited["edits"] == 1 and datetime.fromisoformat(edited["edit_time"])
+    assert [edited["annotations"][0][it] for it in ("author", "subject", "kind")] == [
+        "visitor/1",
+        "visitor/1",
+        "visitor",
+    ]
+    assert redacted["redaction"]["reason"] == "withdrawn" and datetime.fromisoformat(redacted["redaction"]["time"])
+    chat.send(*button["parts"][:3])
+    assert chat.history()[-1]["parts"] == button["parts"][:3]
+
+
+def test_an_erased_part_is_unreadable_and_an_erasure_has_its_state(context, chat, connect):
+    client = connect(context)
+    visitor = client.conversation(id=chat, author=eunoe.visitor("visitor/1"), purpose="support")
+    visitor.send("mine", types.Part(text="about Ben", about=["ben"]), request_id="r1")
+    client.erase_subject("ben")
+    assert visitor.history()[0]["parts"] == [
+        {"type": "text", "text": "mine"},
+        {"type": "unreadable", "state": "erased"},
+    ]
+    erasure = visitor.erase()
+    assert erasure["erasure_id"] == erasure["id"] and erasure["state"] in ("fenced", "rekeyed", "destroyed")
+
+
+def test_a_blank_message_is_stored_with_a_warning(context, chat, connect, recwarn):
+    opened = connect(context).conversation(id=chat, author=eunoe.visitor("visitor/1"), purpose="support")
+    opened.send(" ", eunoe.data("a/b", b"c"))
+    opened.send("", files=[eunoe.File("a", b"a")])
+    assert not [it for it in recwarn if "blank" in str(it.message)]
+    with pytest.warns(UserWarning, match="blank text"):
+        assert opened.send(" \n")["seq"] == 3
 
 
 def test_current_and_summaries_work_as_the_first_call_of_a_tenant(context, connect):

@@ -198,6 +198,24 @@ def test_handlers_get_changes_and_typing_until_they_are_removed_or_the_end(conte
     late.until_texts("edited", "2")
 
 
+def test_stop_ends_handlers_and_iterators_and_the_object_stays_usable(context, chat, connect):
+    opened = connect(context).conversation(id=chat, **OPTIONS)
+    opened.send("1")
+    before = Recorder(opened, "message")
+    started = opened.follow()
+    unstarted = opened.follow()
+    before.until_texts("1")
+    assert next(started)["text"] == "1"
+    opened.stop()
+    opened.send("2")
+    assert (list(started), list(unstarted), opened.connection) == ([], [], "stopped")
+    Recorder(opened, "message").until_texts("1", "2")
+    opened.close_conversation()
+    assert (texts(opened.follow()), texts(before.message)) == (["1", "2"], ["1"])
+    opened.close()
+    assert list(opened.follow()) == []
+
+
 def test_closing_the_client_stops_the_handlers(context, chat, connect):
     client = connect(context)
     seen = Recorder(client.conversation(id=chat, purpose="support"), "view")

@@ -78,6 +78,13 @@ def message_name(seq: int | str | None, message_id: str | None) -> dict[str, Any
     return {"message_ref" if isinstance(seq, str) else "seq": seq}
 
 
+def attachment_id(attachment: str | Mapping[str, object]) -> str:
+    found = attachment.get("id") if isinstance(attachment, Mapping) else attachment
+    if not isinstance(found, str):
+        raise _not_this(attachment, "attachment_id", "one of a message's attachments, or its id")
+    return found
+
+
 def parts(values: Iterable[object]) -> list[types.Part]:
     return [_part(it) for it in values]
 

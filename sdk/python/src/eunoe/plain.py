@@ -1,5 +1,9 @@
-"""The values that a conversation object returns. `json.dumps` accepts them. Times are in RFC 3339."""
+"""The values that a conversation object returns. `json.dumps` accepts them. Times are in RFC 3339.
 
+The SDK sets every key. `NotRequired` is for programs that build such a value themselves.
+"""
+
+import base64
 from typing import Literal, NotRequired, TypedDict
 
 from . import types
@@ -18,6 +22,8 @@ class Ack(TypedDict):
     """How many card numbers and IBANs the node masked."""
     annotator_joined: bool
     """Whether an annotation has made its author a participant, who can now read the conversation."""
+    state: NotRequired[str]
+    """`ok`, or why the message is not readable, such as `erased` when a call is repeated after an erasure."""
 
 
 class Attachment(TypedDict):
@@ -25,6 +31,39 @@ class Attachment(TypedDict):
     name: str
     content_type: str
     size: int
+
+
+class TextPart(TypedDict):
+    type: Literal["text"]
+    text: str
+
+
+class DataPart(TypedDict):
+    type: Literal["data"]
+    content_type: str
+    base64: str
+
+
+class QuotePart(TypedDict):
+    type: Literal["quote"]
+    message_id: str
+
+
+class AttachmentPart(Attachment):
+    type: Literal["attachment"]
+
+
+class UnreadablePart(TypedDict):
+    type: Literal["unreadable"]
+    state: str
+
+
+Part = TextPart | DataPart | QuotePart | AttachmentPart | UnreadablePart
+
+
+class Redaction(TypedDict):
+    reason: str
+    time: str
 
 
 class Annotation(TypedDict):
@@ -35,26 +74,33 @@ class Annotation(TypedDict):
     value: str
     """Empty if the author takes it back."""
     author: str
+    subject: NotRequired[str]
+    """The same as `author`, under the name that every SDK has."""
+    kind: NotRequired[str]
     seq: int
     """Of the message that stores it."""
     private: bool
 
 
 class Message(TypedDict):
-    """The SDK sets every key. `NotRequired` is for programs that build a message themselves."""
-
     id: str
     seq: int
     time: str | None
     author: str
     """The author's reference. Empty if it is erased or withheld."""
+    subject: NotRequired[str]
+    """The same as `author`, under the name that every SDK has."""
     kind: str
     """`visitor`, `agent` or `bot`."""
     text: str
+    parts: NotRequired[list[Part]]
     attachments: list[Attachment]
     private: bool
     state: str
     """`ok`, or why content is missing, such as `erased`."""
+    edits: NotRequired[int]
+    edit_time: NotRequired[str | None]
+    redaction: NotRequired[Redaction | None]
     parent_id: NotRequired[str | None]
     """The message that it replies to or annotates. `None` for a root."""
     replies: NotRequired[int]
@@ -69,6 +115,9 @@ class Message(TypedDict):
 
 class Erasure(TypedDict):
     id: str
+    erasure_id: NotRequired[str]
+    """The same as `id`, under the name that every SDK has."""
+    state: NotRequired[str]
     ticket: str
     """Keep it: nothing else can prove whom the receipt is about."""
 
@@ -142,10 +191,16 @@ def ack(stored: types.Ack) -> Ack:
         id=stored.message_id,
         seq=stored.seq,
         time=time,
+        state=_content_state(stored.state),
         replayed=stored.replayed,
         masked=stored.masked,
         annotator_joined=stored.annotator_joined,
     )
+
+
+def erasure(response: types.RequestErasureResponse) -> Erasure:
+    state = _label(types.ErasureState.items(), response.erasure.state, "ERASURE_STATE_")
+    return Erasure(id=response.erasure.id, erasure_id=response.erasure.id, state=state, ticket=response.ticket)
 
 
 def message(stored: types.Message) -> Message:
@@ -155,11 +210,16 @@ def message(stored: types.Message) -> Message:
         seq=stored.seq,
         time=stored.time.ToJsonString() if stored.HasField("time") else None,
         author=stored.author.subject,
+        subject=stored.author.subject,
         kind=participant(stored.author)["kind"],
         text=text_of(stored),
-        attachments=[Attachment(id=it.id, name=it.name, content_type=it.content_type, size=it.size) for it in files],
+        parts=[_part(it) for it in stored.parts],
+        attachments=[_attachment(it) for it in files],
         private=stored.private,
-        state=_label(types.ContentState.items(), stored.state, "CONTENT_STATE_"),
+        state=_content_state(stored.state),
+        edits=stored.edits,
+        edit_time=stored.edit_time.ToJsonString() if stored.HasField("edit_time") else None,
+        redaction=_redaction(stored.redaction) if stored.HasField("redaction") else None,
         parent_id=stored.parent_message_id or None,
         replies=stored.replies,
         annotations=[_annotation(it) for it in stored.annotations],
@@ -168,9 +228,43 @@ def message(stored: types.Message) -> Message:
     )
 
 
+def _part(stored: types.Part) -> Part:
+    match stored.WhichOneof("content"):
+        case "text":
+            return TextPart(type="text", text=stored.text)
+        case "data":
+            encoded = base64.b64encode(stored.data.value).decode()
+            return DataPart(type="data", content_type=stored.data.content_type, base64=encoded)
+        case "quoted_message_id":
+            return QuotePart(type="quote", message_id=stored.quoted_message_id)
+        case "attachment":
+            return {"type": "attachment", **_attachment(stored.attachment)}
+    return UnreadablePart(type="unreadable", state=_content_state(stored.state))
+
+
+def _attachment(stored: types.Attachment) -> Attachment:
+    return Attachment(id=stored.id, name=stored.name, content_type=stored.content_type, size=stored.size)
+
+
+def _redaction(stored: types.Redaction) -> Redaction:
+    reason = _label(types.RedactionReason.items(), stored.reason, "REDACTION_REASON_")
+    return Redaction(reason=reason, time=stored.time.ToJsonString())
+
+
 def _annotation(stored: types.Annotation) -> Annotation:
-    author = stored.author.subject
-    return Annotation(name=stored.name, value=stored.value, author=author, seq=stored.seq, private=stored.private)
+    return Annotation(
+        name=stored.name,
+        value=stored.value,
+        author=stored.author.subject,
+        subject=stored.author.subject,
+        kind=participant(stored.author)["kind"],
+        seq=stored.seq,
+        private=stored.private,
+    )
+
+
+def _content_state(value: int) -> str:
+    return _label(types.ContentState.items(), value, "CONTENT_STATE_")
 
 
 def _label(names: list[tuple[str, int]], value: int, prefix: str) -> str:

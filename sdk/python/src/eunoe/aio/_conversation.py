@@ -1,6 +1,7 @@
 """One conversation, for one purpose and one author."""
 
 import secrets
+import warnings
 import weakref
 from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any, Literal, Self, overload
@@ -30,6 +31,8 @@ class Conversation:
         self, client: Parts, found: types.Conversation, purpose: str, author: types.Participant | None
     ) -> None:
         self.id = found.id
+        self.title = found.title
+        """The title when the conversation was opened."""
         self._client = client
         self._purpose = purpose
         self._author = author
@@ -37,6 +40,7 @@ class Conversation:
         self._visitors = [person.subject for person in people if person.kind == VISITOR]
         self._feed = Feed(client, found.id, purpose)
         self._followers: weakref.WeakSet[Subscription] = weakref.WeakSet()
+        self._stops = 0
         self._closed = False
 
     @property
@@ -46,7 +50,7 @@ class Conversation:
 
     async def send(
         self,
-        *parts: str | types.Part,
+        *parts: str | types.Part | plain.TextPart | plain.DataPart | plain.QuotePart,
         files: Sequence[content.File] = (),
         private: bool = False,
         parent_id: str | None = None,
@@ -68,6 +72,8 @@ class Conversation:
             parent_message_id=parent_id,
             request_id=request_id,
         )
+        if message.parts and not files and all(it.HasField("text") and not it.text.strip() for it in message.parts):
+            warnings.warn("a message with nothing but blank text is stored; check it before sending", stacklevel=2)
         client = as_one_person(self._client)
         try:
             for number, file in enumerate(files):
@@ -122,15 +128,18 @@ class Conversation:
         pages = self._client.services.chat.list_messages_pages(request)
         return [plain.message(it) async for page in pages for it in page.messages]
 
-    async def follow(self, *, after_seq: int = 0) -> AsyncIterator[plain.Message]:
-        """Yields the history and then each new message, once and in order, until `end` or `close`.
+    def follow(self, *, after_seq: int = 0) -> AsyncIterator[plain.Message]:
+        """Yields the history and then each new message, once and in order, until `stop` or the closing.
 
         It leaves annotations out. Temporary failures are retried without a deadline.
         """
+        return self._follow(after_seq, self._stops)
+
+    async def _follow(self, after_seq: int, stops: int) -> AsyncIterator[plain.Message]:
         self._followers.add(subscription := self._feed.subscribe(after_seq))
         try:
-            while not self._closed:
-                if (event := await subscription.next()) is None:
+            while not self._closed and stops == self._stops:
+                if (event := await subscription.next()) is None or stops != self._stops:
                     continue
                 if event.HasField("closed"):
                     return
@@ -180,9 +189,10 @@ class Conversation:
         """Asks for the previous page of the `view`, and returns immediately. The handlers get the longer view."""
         self._feed.load_older()
 
-    async def download(self, attachment_id: str) -> bytes:
-        """Returns the content of a message's attachment."""
-        return b"".join([it async for it in self._client.download(self.id, attachment_id, purpose=self._purpose)])
+    async def download(self, attachment_id: str | plain.Attachment) -> bytes:
+        """Returns the content of one of a message's `attachments`, or of the attachment with this id."""
+        chunks = self._client.download(self.id, _arguments.attachment_id(attachment_id), purpose=self._purpose)
+        return b"".join([it async for it in chunks])
 
     async def mark_read(self, seq: int = 0) -> None:
         """Records that the author has read up to a message, by default the newest."""
@@ -190,24 +200,32 @@ class Conversation:
         with _arguments.needed("author", self._author, NEEDS_AUTHOR, "subject"):
             await self._client.mark_read(self.id, subject, purpose=self._purpose, seq=seq)
 
-    async def end(self) -> None:
+    async def close_conversation(self) -> None:
         """Closes the conversation for everyone. It accepts no more messages."""
         await self._client.close_conversation(self.id, purpose=self._purpose)
+
+    async def end(self) -> None:
+        """The same as `close_conversation`."""
+        await self.close_conversation()
 
     async def erase(self, *, urgent: bool = False) -> plain.Erasure:
         """Erases the visitor, with all their conversations."""
         if len(self._visitors) != 1:
             raise invalid("author", "the conversation does not have exactly one visitor, so name one as the author")
-        response = await self._client.erase_subject(self._visitors[0], urgent=urgent)
-        return plain.Erasure(id=response.erasure.id, ticket=response.ticket)
+        return plain.erasure(await self._client.erase_subject(self._visitors[0], urgent=urgent))
 
-    def close(self) -> None:
-        """Stops the handlers and iterators of this object. The conversation stays open."""
-        self._closed = True
+    def stop(self) -> None:
+        """Removes the handlers and ends the iterators of this object, which stays usable."""
+        self._stops += 1
         self._feed.close()
         for subscription in list(self._followers):
             subscription.close()
             subscription.wake()
+
+    def close(self) -> None:
+        """Like `stop`, but later handlers and iterators get nothing either. The conversation stays open."""
+        self._closed = True
+        self.stop()
 
     async def __aenter__(self) -> Self:
         return self
