@@ -105,11 +105,8 @@ def test_the_view_reads_past_pages_that_have_only_annotations(context, client, c
     vote_often(client, chat, opened.send("1")["id"], 170)
     vote_often(client, chat, opened.send("2")["id"], 120)
     seen = Recorder(opened, "view")
-    until_values(seen, [["119"]])
-    assert [(it["state"], it["has_older"]) for it in seen.view] == [("loading", False), ("open", True)]
-    opened.load_older()
     until_values(seen, [["169"], ["119"]])
-    assert not seen.view[-1]["has_older"]
+    assert [(it["state"], it["has_older"]) for it in seen.view] == [("loading", False), ("open", False)]
 
 
 def test_a_visitor_rates_after_closing(person, connect, monkeypatch):

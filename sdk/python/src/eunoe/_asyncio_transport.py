@@ -33,6 +33,23 @@ def spawn(work: Callable[[], Coroutine[Any, Any, None]], name: str = "eunoe-hand
     task.add_done_callback(_TASKS.discard)
 
 
+def current_worker() -> object:
+    return asyncio.current_task()
+
+
+Future = asyncio.Future[None]
+
+
+def new_future() -> Future:
+    return asyncio.get_running_loop().create_future()
+
+
+def complete(future: Future) -> None:
+    """Its owner may have cancelled it."""
+    with suppress(asyncio.InvalidStateError):
+        future.set_result(None)
+
+
 async def call_back(handler: Callable[[Any], object], value: object) -> None:
     if inspect.isawaitable(result := handler(value)):
         await result

@@ -1,5 +1,6 @@
 """Single attempts over `grpc`. `_asyncio_transport` has the same interface."""
 
+import concurrent.futures
 import contextvars
 import math
 import queue
@@ -7,7 +8,7 @@ import threading
 import time
 import weakref
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from time import sleep as sleep
 from typing import Any, Generic, TypeVar
 
@@ -29,6 +30,23 @@ Item = TypeVar("Item")
 def spawn(work: Callable[[], None], name: str = "eunoe-handler") -> None:
     """Like an asyncio task, the thread gets its creator's context variables, which a token function may read."""
     threading.Thread(target=contextvars.copy_context().run, args=[work], name=name, daemon=True).start()
+
+
+def current_worker() -> object:
+    return threading.current_thread()
+
+
+Future = concurrent.futures.Future[None]
+
+
+def new_future() -> Future:
+    return concurrent.futures.Future()
+
+
+def complete(future: Future) -> None:
+    """Its owner may have cancelled it."""
+    with suppress(concurrent.futures.InvalidStateError):
+        future.set_result(None)
 
 
 def call_back(handler: Callable[[Any], object], value: object) -> None:

@@ -8,6 +8,7 @@ from typing import Any, Literal, Self, overload
 
 from .. import _arguments, content, plain, types
 from .._arguments import NEEDS_AUTHOR, invalid
+from .._asyncio_transport import Future
 from .._fold import fold
 from ..errors import EunoeError
 from ._base import as_one_person
@@ -185,9 +186,13 @@ class Conversation:
             raise invalid("event", f"expected one of {', '.join(EVENTS)}")
         return (lambda: None) if self._closed else self._feed.on(event, handler)
 
-    def load_older(self) -> None:
-        """Asks for the previous page of the `view`, and returns immediately. The handlers get the longer view."""
-        self._feed.load_older()
+    def load_older(self) -> Future:
+        """Asks for the previous page of the `view`, and returns immediately. The handlers get the longer view.
+
+        The future is done when they have it, or when the view has ended. You need not wait for it. In one of this
+        object's handlers it is done at once, because the page is read after the handler.
+        """
+        return self._feed.load_older()
 
     async def download(self, attachment_id: str | plain.Attachment) -> bytes:
         """Returns the content of one of a message's `attachments`, or of the attachment with this id."""

@@ -11,10 +11,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from .. import errors, plain, types
-from .._asyncio_transport import call_back, spawn
+from .._asyncio_transport import Future, call_back, complete, current_worker, new_future, spawn
 from .._person import PERSON_CHANGED
 from ..errors import EunoeError
 from ._chat import Chat
+from ._reload import Reload
 from ._subscription import Subscription
 from ._timeline import Timeline
 
@@ -47,9 +48,12 @@ class Feed:
         self._client = client
         self._id = conversation_id
         self._purpose = purpose
-        # It guards the listeners and whether the worker runs. The other fields belong to the worker.
+        # It guards the listeners, `_older` and whether the worker runs. The other fields belong to the worker.
         self._lock = threading.RLock()
         self._listeners: list[_Listener] = []
+        # The calls of `load_older` that wait for the next page.
+        self._older: list[Future] = []
+        self._worker: object = None
         self._subscription: Subscription | None = None
         self._has_newcomer = False
         self._state: plain.ConnectionState = "stopped"
@@ -73,12 +77,22 @@ class Feed:
                 self._wake()
         return lambda: self._remove([listener])
 
-    def load_older(self) -> None:
-        if not self._of("view"):
-            raise errors.InvalidArgumentError("INVALID_ARGUMENT", "load_older needs a handler of the event view")
-        if (timeline := self._timeline) is not None:
-            timeline.wants_older = True
+    def load_older(self) -> Future:
+        with self._lock:
+            if not self._of("view"):
+                raise errors.InvalidArgumentError("INVALID_ARGUMENT", "load_older needs a handler of the event view")
+            self._older.append(loaded := new_future())
             self._wake()
+        if current_worker() is self._worker:
+            # The page is read after the calling handler has returned, so that handler must not wait for it.
+            complete(loaded)
+        return loaded
+
+    def _take_older(self) -> list[Future]:
+        with self._lock:
+            waiting = self._older
+            self._older = []
+            return waiting
 
     def refresh(self) -> None:
         """Makes the view of a closed conversation show a new annotation without waiting for the poll."""
@@ -107,6 +121,7 @@ class Feed:
         return Subscription(self._client._hubs, self._client._calls, request)
 
     async def _run(self) -> None:
+        self._worker = current_worker()
         while (subscription := self._subscription) is not None:
             try:
                 await self._follow(subscription)
@@ -119,12 +134,15 @@ class Feed:
             with self._lock:
                 if not self._of(*_SUBSCRIBING):
                     self._subscription = None
+                    self._end_older()
                     return
                 self._subscription = self.subscribe()
 
     async def _follow(self, subscription: Subscription) -> None:
         # A page that is read after the first event leaves no gap.
-        has_started, is_closing, read_at = False, False, 0.0
+        has_started = False
+        is_closing = False
+        read_at = 0.0
         while self._of(*_SUBSCRIBING):
             await self._report_state(subscription.state, subscription.failure)
             await self._show()
@@ -152,14 +170,15 @@ class Feed:
                 read_at = time.monotonic() + _RETRY_SECONDS / 10
 
     def _is_behind(self) -> bool:
-        return any(it.is_behind for it in self._of(*_READING)) or bool(self._timeline and self._timeline.is_behind)
+        if self._timeline is not None and (self._timeline.is_behind or self._older):
+            return True
+        return any(it.is_behind for it in self._of(*_READING))
 
     async def _read(self) -> bool:
         """Reads a page for each handler that lacks one. Returns false after a temporary failure."""
         try:
             if self._timeline is not None:
-                await self._timeline.read()
-                await self._show()
+                await self._read_view(self._timeline)
             for reader in self._of(*_READING):
                 if reader.is_behind:
                     await self._catch_up(reader)
@@ -169,6 +188,24 @@ class Feed:
             await self._report_temporary(error)
             return False
         return True
+
+    async def _read_view(self, timeline: Timeline) -> None:
+        if timeline.is_behind:
+            timeline.replace(await timeline.newest())
+            await self._show()
+        elif self._older:
+            await timeline.read_older()
+            # A handler may ask for the next page.
+            served = self._take_older()
+            await self._show()
+            for loaded in served:
+                complete(loaded)
+
+    def _end_older(self) -> None:
+        """Without a view, no page will come."""
+        with self._lock:
+            for loaded in [] if self._of("view") else self._take_older():
+                complete(loaded)
 
     async def _catch_up(self, reader: _Listener) -> None:
         name = types.ConversationName(id=self._id)
@@ -222,13 +259,20 @@ class Feed:
         await self._emit("change", plain.message(stored))
 
     async def _reset(self, reset: plain.Reset) -> None:
+        reload = None
         if self._timeline is not None:
-            self._timeline.reset(reset["cause"] == "gone")
+            if reset["cause"] == "gone":
+                self._timeline.drop("gone")
+            else:
+                reload = Reload(self._timeline, self._client._calls)
         await self._emit("reset", reset)
+        if reload is not None:
+            await reload.finish()
 
     async def _show(self) -> None:
         if not (viewers := self._of("view")):
             self._timeline = None
+            self._end_older()
             return
         self._timeline = self._timeline or Timeline(self._client, self._id, self._purpose)
         for viewer in viewers:
@@ -239,9 +283,10 @@ class Feed:
     async def _fail(self, error: EunoeError) -> None:
         stopped = self._of(*_SUBSCRIBING)
         if error.reason == PERSON_CHANGED or (error.from_node and isinstance(error, _UNREADABLE)):
-            await self._show()
+            if self._timeline is None:
+                await self._show()
             await self._reset(plain.Reset(cause="gone"))
-            await self._show()
+        await self._show()
         self._remove(stopped)
         if error.reason != "CLIENT_CLOSED" or self._of("error"):
             await self._report(error)

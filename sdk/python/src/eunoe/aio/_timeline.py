@@ -1,18 +1,33 @@
 """Keeps the view of a conversation current, and deletes the content that Eunoe no longer serves."""
 
+from dataclasses import dataclass, field
+from typing import Literal
+
 from .. import plain, types
 from .._fold import fold
 from ._chat import Chat
 
 _PAGE_SIZE = 50
 _PAGE_SIZE_MAX = 1_000
+# After this many requests, a page of the view ends with the messages that it has, if it has any.
+_REQUESTS_MAX = 20
+
+
+@dataclass(repr=False)
+class Page:
+    state: Literal["open", "closed", "gone"] = "open"
+    rows: list[plain.Message] = field(default_factory=list)
+    """The messages and the annotations among them, oldest first."""
+    has_older: bool = False
+    head: int = 0
 
 
 class Timeline:
     def __init__(self, client: Chat, conversation_id: str, purpose: str) -> None:
-        self._client, self._id, self._purpose = client, conversation_id, purpose
+        self._client = client
+        self._id = conversation_id
+        self._purpose = purpose
         self.view = plain.View(state="loading", messages=[], has_older=False)
-        self.wants_older = False
         # The messages of the view and the annotations among them, oldest first.
         self._rows: list[plain.Message] = []
         # How many of the newest messages must be read before the view is current.
@@ -21,57 +36,65 @@ class Timeline:
 
     @property
     def is_behind(self) -> bool:
-        return bool(self._lacks) or self.wants_older
+        return bool(self._lacks)
 
-    async def read(self) -> None:
-        """Reads one page that the view lacks, and further ones while they have only annotations."""
-        if self._lacks:
-            await self._read_newest()
-            self._lacks = 0
-        elif self.wants_older:
-            if self.view["has_older"]:
-                older, has_older = await self._read_back(_PAGE_SIZE, self._rows[0]["seq"] - 1)
-                self._rows = older + self._rows
-                self.view = {**self.view, "messages": fold(self._rows), "has_older": has_older}
-            self.wants_older = False
-
-    async def _read_newest(self) -> None:
+    async def newest(self) -> Page:
+        """Reads the page for `replace`. It changes nothing, so a slow read may be abandoned."""
         found = await self._client.get_conversation(self._id, purpose=self._purpose)
         if found.content_state != types.ContentState.CONTENT_STATE_OK:
-            self._rows, self.view = [], plain.View(state="gone", messages=[], has_older=False)
-            return
-        self._rows, has_older = await self._read_back(self._lacks, None)
-        self.view = plain.View(
-            state="open" if found.state == types.ConversationState.CONVERSATION_STATE_OPEN else "closed",
-            messages=fold(self._rows),
-            has_older=has_older,
-        )
+            return Page("gone")
+        page = await self._read_back(max(_PAGE_SIZE, self._lacks), None)
+        page.state = "open" if found.state == types.ConversationState.CONVERSATION_STATE_OPEN else "closed"
+        return page
 
-    async def _read_back(self, size: int, from_seq: int | None) -> tuple[list[plain.Message], bool]:
-        """Returns rows, oldest first, and whether there are older ones. Without `from_seq`, it sets the head."""
+    def replace(self, page: Page) -> None:
+        self._rows = page.rows
+        self._head = page.head
+        self._lacks = 0
+        self.view = plain.View(state=page.state, messages=fold(page.rows), has_older=page.has_older)
+
+    async def read_older(self) -> None:
+        if self.view["has_older"]:
+            page = await self._read_back(_PAGE_SIZE, self._rows[0]["seq"] - 1)
+            self._rows = page.rows + self._rows
+            self.view = {**self.view, "messages": fold(self._rows), "has_older": page.has_older}
+
+    async def _read_back(self, wanted: int, from_seq: int | None) -> Page:
+        """Reads until it has `wanted` messages that are not annotations."""
         request = types.ListMessagesRequest(
             conversation=types.ConversationName(id=self._id),
             purpose=self._purpose,
             order=types.Order.ORDER_BACKWARD,
             from_seq=from_seq,
-            page_size=size,
+            page_size=wanted,
         )
-        rows: list[plain.Message] = []
-        while True:
-            page = await self._client.services.chat.list_messages(request)
-            if not request.HasField("from_seq"):
-                self._head = page.head_seq
-            rows += map(plain.message, page.messages)
-            has_older = bool(page.messages and page.next_page_token)
-            if not has_older or not all(it.HasField("annotation") for it in page.messages):
-                return rows[::-1], has_older
-            request.from_seq = rows[-1]["seq"] - 1
+        page = Page()
+        found = 0
+        requests = 0
+        while found < wanted and (requests < _REQUESTS_MAX or not found):
+            response = await self._client.services.chat.list_messages(request)
+            requests += 1
+            if requests == 1:
+                page.head = response.head_seq
+            page.has_older = bool(response.messages and response.next_page_token)
+            for stored in response.messages:
+                if found == wanted:
+                    page.has_older = True
+                    break
+                page.rows.append(plain.message(stored))
+                found += not stored.HasField("annotation")
+            if not page.has_older:
+                break
+            request.from_seq = page.rows[-1]["seq"] - 1
+            request.page_size = min(_PAGE_SIZE_MAX, request.page_size * 4)
+        page.rows.reverse()
+        return page
 
     def add(self, message: plain.Message) -> None:
         if self._lacks or self.view["state"] == "gone" or message["seq"] <= self._head:
             return
         if message["seq"] > self._head + 1:
-            self._read_again()
+            self.read_again()
             return
         self._head += 1
         self._rows.append(message)
@@ -87,14 +110,16 @@ class Timeline:
         if (messages := fold(self._rows)) != self.view["messages"]:
             self.view = {**self.view, "messages": messages}
 
-    def reset(self, is_gone: bool) -> None:
-        """The event does not name the content, so this drops all of it before it reads what remains."""
-        self._read_again()
-        self._rows = []
-        self.view = plain.View(state="gone" if is_gone else self.view["state"], messages=[], has_older=False)
+    def read_again(self) -> None:
+        """Asks for as many messages as the view has."""
+        self._lacks = min(_PAGE_SIZE_MAX, max(_PAGE_SIZE, self._lacks, len(self.view["messages"])))
 
-    def _read_again(self) -> None:
-        self._lacks = min(_PAGE_SIZE_MAX, max(_PAGE_SIZE, self._lacks, len(self._rows)))
+    def drop(self, state: Literal["loading", "gone"]) -> None:
+        """Forgets all content until the next `replace`."""
+        self.read_again()
+        self._rows = []
+        if self.view["state"] not in (state, "gone"):
+            self.view = plain.View(state=state, messages=[], has_older=False)
 
     def close(self) -> None:
         if self.view["state"] == "open":
