@@ -10,6 +10,7 @@ import { startCluster } from "./cluster.js";
 
 const pairs = {
   ES256: generateKeyPairSync("ec", { namedCurve: "P-256" }),
+  ES384: generateKeyPairSync("ec", { namedCurve: "P-384" }),
   RS256: generateKeyPairSync("rsa", { modulusLength: 2048 }),
   EdDSA: generateKeyPairSync("ed25519"),
 };
@@ -49,7 +50,7 @@ test("a token has the claims that were asked for", () => {
 });
 
 test("an unusable key is refused immediately", () => {
-  const weak = [generateKeyPairSync("rsa", { modulusLength: 1024 }), generateKeyPairSync("ec", { namedCurve: "P-384" })];
+  const weak = [generateKeyPairSync("rsa", { modulusLength: 1024 }), generateKeyPairSync("ec", { namedCurve: "P-521" })];
   for (const key of ["secret", { path: join(cluster.dir, "none") }, ...weak.map((it) => pem(it.privateKey))]) {
     assert.throws(() => sdk.tokenSigner({ ...issuer, keyId: "k", key }), { reason: "BAD_CONTEXT" });
   }

@@ -8,10 +8,11 @@ import { contextPath, type Pem, type Role } from "./context.js";
 import { codeOf } from "./files.js";
 
 const RSA_BITS_MIN = 2_048;
+const DIGESTS = { ES256: "sha256", ES384: "sha384", RS256: "sha256", EdDSA: null };
 
 /** The issuer, as the nodes' `[identity.oidc]` describes it. */
 export interface SignerOptions {
-  /** A private key: P-256 for ES256, RSA for RS256, or Ed25519 for EdDSA. A file is read once. */
+  /** A private key: P-256 for ES256, P-384 for ES384, RSA for RS256, or Ed25519 for EdDSA. A file is read once. */
   key: Pem;
   /** The `kid` of its public key in the nodes' key set. */
   keyId: string;
@@ -39,6 +40,7 @@ export function tokenSigner({ key: pem, keyId, issuer, audience, tenant }: Signe
   for (const [name, value] of Object.entries({ keyId, issuer, audience, tenant })) requireText(name, value);
   const key = loadKey(pem);
   const alg = algorithmOf(key);
+  const digest = DIGESTS[alg];
   const header = encode({ alg, typ: "JWT", kid: keyId });
   return ({ role, subject, agent, ttlSeconds = 600 }) => {
     requireText("role", role);
@@ -49,7 +51,6 @@ export function tokenSigner({ key: pem, keyId, issuer, audience, tenant }: Signe
     const iat = Math.floor(Date.now() / 1_000);
     const claims = { iss: issuer, aud: audience, iat, exp: iat + ttlSeconds, tenant, role };
     const signed = `${header}.${encode({ ...claims, sub: subject, eunoe_agent: agent })}`;
-    const digest = alg === "EdDSA" ? null : "sha256";
     const signature = sign(digest, Buffer.from(signed), { key, dsaEncoding: "ieee-p1363" });
     return `${signed}.${signature.toString("base64url")}`;
   };
@@ -74,11 +75,12 @@ function loadKey(pem: Pem): KeyObject {
   }
 }
 
-function algorithmOf({ asymmetricKeyType: type, asymmetricKeyDetails: details }: KeyObject): string {
+function algorithmOf({ asymmetricKeyType: type, asymmetricKeyDetails: details }: KeyObject): keyof typeof DIGESTS {
   if (type === "ec" && details?.namedCurve === "prime256v1") return "ES256";
+  if (type === "ec" && details?.namedCurve === "secp384r1") return "ES384";
   if (type === "rsa" && (details?.modulusLength ?? 0) >= RSA_BITS_MIN) return "RS256";
   if (type === "ed25519") return "EdDSA";
-  throw badContext("the issuer's key must be P-256, Ed25519, or RSA with at least 2,048 bits");
+  throw badContext("the issuer's key must be P-256, P-384, Ed25519, or RSA with at least 2,048 bits");
 }
 
 function encode(value: object): string {
