@@ -28,6 +28,7 @@ export interface BrowserOptions {
 
 /** Returns a client. Nothing is sent before its first call. */
 export function connect(options: BrowserOptions): Client {
+  const { tenant = "" } = options;
   const send: typeof fetch = options.fetch ?? ((url, init) => fetch(url, init));
   const links = options.endpoints.map((endpoint): Link => {
     const { url, address } = parseEndpoint(endpoint, true);
@@ -35,7 +36,7 @@ export function connect(options: BrowserOptions): Client {
     return { address, streamsRequests: false, open: () => Promise.resolve(transport) };
   });
   const timeouts = resolveTimeouts(options.timeouts);
-  return createClient(new Pool(links, options.tenant, timeouts, new Tokens(options.token)));
+  return createClient(new Pool(links, tenant, timeouts, new Tokens(options.token)));
 }
 
 /**

@@ -25,7 +25,7 @@ export interface NodeOptions extends Context {
 
 /** Loads the credentials, and connects to the first node that can be reached. */
 export async function connect(options: NodeOptions): Promise<Client> {
-  const { certificate, token, serverName = "localhost" } = options;
+  const { certificate, token, tenant = "", serverName = "localhost" } = options;
   if (certificate === undefined && token === undefined) {
     throw badContext("there is neither a client certificate nor a token");
   }
@@ -33,7 +33,7 @@ export async function connect(options: NodeOptions): Promise<Client> {
   const credentials = new Credentials(options.ca, certificate);
   await credentials.context();
   const links = options.endpoints.map((it) => new NodeLink(it, credentials, serverName, timeouts.connectMs));
-  const pool = new Pool(links, options.tenant, timeouts, token === undefined ? undefined : new Tokens(token));
+  const pool = new Pool(links, tenant, timeouts, token === undefined ? undefined : new Tokens(token));
   const call = new Call(pool);
   try {
     await call.start();

@@ -198,7 +198,9 @@ export class Call {
   }
 
   #report(error: EunoeError): EunoeError {
-    return amend(error, { outcome: this.outcome, requestId: this.#plan.requestId });
+    const lacksTenant = error.code === "INVALID_ARGUMENT" && error.field === "tenant" && this.#pool.tenant === "";
+    const description = lacksTenant ? 'the client has no tenant; connect with one, such as tenant: "acme"' : error.description;
+    return amend(error, { description, outcome: this.outcome, requestId: this.#plan.requestId });
   }
 
   #remainingMs(): number {

@@ -67,15 +67,16 @@ function fromParts(status: Code, message: string, details: Detail[]): EunoeError
   const info = find(details, ErrorInfoSchema);
   const delay = find(details, RetryInfoSchema)?.retryDelay;
   const retryAfterMs = delay && durationMs(delay);
-  const field = find(details, BadRequestSchema)?.fieldViolations[0]?.field;
+  const violation = find(details, BadRequestSchema)?.fieldViolations[0];
+  const field = violation?.field;
   const fromNode = info?.domain === "eunoe";
   const outcome = outcomeOf(code, fromNode ? info.metadata.outcome : undefined);
   const isPassing = code === "UNAVAILABLE" || code === "DEADLINE_EXCEEDED" || outcome === "unknown";
   const isFinal = code === "FAILED_PRECONDITION" || (fromNode && info.metadata.retry === "never");
   const retryable = retryAfterMs !== undefined || (!isFinal && isPassing);
   const reason = fromNode ? info.reason : (FOREIGN_REASONS[status] ?? code);
-  // The text of a proxy could quote the request.
-  const description = fromNode ? message : "the call failed without a reason from a node";
+  // The text of a proxy could quote the request. A node's may start with the field, which the error names anyway.
+  const description = fromNode ? violation?.description || message : "the call failed without a reason from a node";
   return new EunoeError({ code, reason, description, outcome, retryable, retryAfterMs, field, fromNode });
 }
 
