@@ -5,14 +5,23 @@ export { newRequestId } from "./calls/requests.js";
 export type { CallOptions, Timeouts } from "./calls/settings.js";
 export type { TokenSource } from "./calls/tokens.js";
 export type { Client } from "./client.js";
-export type { AnnotationDraft, Draft, OpenConversation, PlainErasure } from "./conversation/conversation.js";
+export type { OpenConversation, PlainErasure } from "./conversation/conversation.js";
 export type { Change, ChangesOptions, Positions } from "./conversation/changes.js";
 export type { Consent, ConsentOptions } from "./conversation/consent.js";
 export type { ConversationEvents, ConversationView } from "./conversation/events.js";
+export type { FollowOptions } from "./conversation/follow.js";
 export type { ConnectionState } from "./conversation/hub.js";
 export type { ConversationOptions } from "./conversation/open.js";
-export type { PlainAck, PlainAnnotation, PlainMessage, PlainPart, PlainParticipant } from "./conversation/plain.js";
+export type {
+  PlainAck,
+  PlainAnnotation,
+  PlainAttachment,
+  PlainMessage,
+  PlainPart,
+  PlainParticipant,
+} from "./conversation/plain.js";
 export { plainMessage } from "./conversation/plain.js";
+export type { AnnotationDraft, Draft, DraftPart } from "./conversation/sender.js";
 export type { PlainSummary, SummaryOptions } from "./conversation/summaries.js";
 export { type ErrorCode, EunoeError, type Outcome } from "./error.js";
 export * from "./generated/eunoe/chat/v1/chat_pb.js";

@@ -3,45 +3,26 @@ import { acting, Actor, type Person } from "../calls/actor.js";
 import { checkAppendOptions, checkKeys } from "../calls/keys.js";
 import { newRequestId } from "../calls/requests.js";
 import type { CallOptions } from "../calls/settings.js";
-import { fromThrown } from "../calls/status.js";
-import { withToken } from "../calls/temporary.js";
 import type { Client } from "../client.js";
-import { amend, EunoeError, malformed } from "../error.js";
+import { type EunoeError, malformed } from "../error.js";
 import * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
 import { ErasureReason, ErasureState } from "../generated/eunoe/erasure/v1/erasure_pb.js";
-import { attachment, byId, text } from "../input.js";
+import { byId } from "../input.js";
 import { warn } from "../warn.js";
 import { type ConversationEvents, type ConversationView, Handlers, notify } from "./events.js";
 import { Feed, type FeedEvent } from "./feed.js";
 import { fold } from "./fold.js";
+import { Follower, type FollowOptions } from "./follow.js";
 import type { ConnectionState, Hub } from "./hub.js";
 import type { ConversationOptions } from "./open.js";
-import { type Label, label, type PlainAck, plainAck, type PlainMessage, plainMessage } from "./plain.js";
+import { type Label, label, type PlainAck, type PlainAttachment, type PlainMessage, plainMessage } from "./plain.js";
+import { type AnnotationDraft, type Draft, draftOf, Sender } from "./sender.js";
 import { Timeline } from "./timeline.js";
 
 const EVENTS = ["message", "annotation", "change", "reset", "typing", "closed", "view", "connection", "error"];
 
-/** A message to send. */
-export interface Draft {
-  /** It may be empty if there are files. */
-  text: string;
-  /** Files to attach, such as those of a file input. */
-  files?: readonly (Blob & { name: string })[] | undefined;
-  /** Makes it a note that the visitor never sees. Only agents and bots write notes. */
-  private?: boolean | undefined;
-  /** Puts it in the thread of this message, which must have no parent itself. */
-  parentId?: string | undefined;
-  /** To repeat a failed `send`, pass its error's `requestId`. The message is then stored at most once. */
-  requestId?: string | undefined;
-}
-
-/** An annotation to set. */
-export interface AnnotationDraft extends Pick<Draft, "private" | "requestId"> {
-  /** At most 64 bytes, such as `vote`. */
-  name: string;
-  /** At most 256 bytes. */
-  value: string;
-}
+/** The key of the last message's number when the conversation was opened. */
+export const OPENED_AT = Symbol("openedAt");
 
 /** An erasure that has started. The client's `erasures` follow it, and return its receipt. */
 export interface PlainErasure {
@@ -56,7 +37,12 @@ export class OpenConversation {
   readonly id: string;
   /** The title when the conversation was opened. */
   readonly title: string;
+  readonly [OPENED_AT]: number;
   readonly #client: Client;
+  readonly #sender: Sender;
+  readonly #followers = new Set<Follower>();
+  /** By attachment id. */
+  readonly #contentTypes = new Map<string, string>();
   readonly #target: { conversation: pb.ConversationName; purpose: string };
   readonly #author: pb.Participant | undefined;
   /** The person who opened it, unless it has an `author`. */
@@ -72,14 +58,14 @@ export class OpenConversation {
   #connection: ConnectionState = "stopped";
   #feed: Feed | undefined;
   #timeline: Timeline | undefined;
-  /** Resolves after the waiting messages, with whether one of them failed and may yet be stored. */
-  #queue: Promise<boolean> | undefined;
 
   constructor(client: Client, hub: Hub, stored: pb.Conversation, settings: ConversationOptions, opener?: Person) {
     const { purpose, author } = settings;
     this.id = stored.id;
     this.title = stored.title;
+    this[OPENED_AT] = Number(stored.headSeq);
     this.#client = client;
+    this.#sender = new Sender(hub.pool, client.chat, { conversationId: stored.id, purpose, author });
     this.#hub = hub;
     this.#person = author === undefined ? opener : undefined;
     this.#target = { conversation: byId(stored.id), purpose };
@@ -97,12 +83,9 @@ export class OpenConversation {
    * Appends a message. Concurrent calls are stored in their order: if one fails but can be repeated, those that
    * wait behind it fail with `EARLIER_REFUSED`.
    */
-  async send(message: string | Draft, options?: CallOptions): Promise<PlainAck> {
-    const draft = typeof message === "string" ? { text: message } : { ...message };
-    checkKeys({ name: "the message", keys: ["text", "files", "private", "parentId", "requestId"], isOfMessage: true }, draft);
+  async send(message: string | Draft | PlainMessage, options?: CallOptions): Promise<PlainAck> {
     checkAppendOptions(options);
-    if (typeof draft.text !== "string") throw malformed("a message needs a text", "text");
-    return this.#enqueue(draft, options);
+    return this.#sender.send(draftOf(message), this.#bind(options));
   }
 
   /**
@@ -110,25 +93,10 @@ export class OpenConversation {
    * A closed conversation accepts it. It is stored in order with the calls of `send`.
    */
   async annotate(messageId: string, annotation: AnnotationDraft, options?: CallOptions): Promise<PlainAck> {
-    checkKeys({ name: "the annotation", keys: ["name", "value", "private", "requestId"], isOfMessage: true }, annotation);
     checkAppendOptions(options);
-    const { name, value, private: isPrivate, requestId } = annotation;
-    if (typeof value !== "string") throw malformed('an annotation needs a value; "" takes it back', "value");
-    const draft = { text: "", parentId: messageId, private: isPrivate, requestId };
-    const ack = await this.#enqueue(draft, options, { name, value });
+    const ack = await this.#sender.annotate(messageId, annotation, this.#bind(options));
     this.#feed?.poll();
     return ack;
-  }
-
-  async #enqueue(draft: Draft, options?: CallOptions, annotation?: AnnotationDraft): Promise<PlainAck> {
-    const sent = this.#append(this.#queue, draft, this.#bind(options), annotation);
-    const queue = sent.then(() => false, blocksLater);
-    this.#queue = queue;
-    try {
-      return await sent;
-    } finally {
-      if (this.#queue === queue) this.#queue = undefined;
-    }
   }
 
   /** Returns all messages, oldest first, each with its annotations. Replies are in line. */
@@ -144,6 +112,32 @@ export class OpenConversation {
   /** Like `history`, with only the replies to a message. */
   thread(messageId: string, options?: CallOptions): Promise<PlainMessage[]> {
     return this.#list({ case: "repliesTo", value: messageId }, options);
+  }
+
+  /**
+   * Yields the history and then each new message, once and in order, without annotations. It waits out temporary
+   * failures, and ends when the conversation is closed, or with `stop`.
+   */
+  async *follow(settings: FollowOptions = {}): AsyncGenerator<PlainMessage, void> {
+    checkKeys({ name: "the options of follow", keys: ["afterSeq", "signal"] }, settings);
+    const { afterSeq = 0, signal } = settings;
+    if (!Number.isSafeInteger(afterSeq) || afterSeq < 0) throw malformed("must be a message's seq, or 0", "afterSeq");
+    if (signal?.aborted) return;
+    const follower = new Follower(this.#runningFeed(), afterSeq);
+    const stop = (): void => follower.stop();
+    const removers = [
+      this.on("error", (error) => error.retryable || follower.stop(error)),
+      this.on("connection", (state) => state === "stopped" && stop()),
+    ];
+    this.#followers.add(follower);
+    signal?.addEventListener("abort", stop);
+    try {
+      yield* follower.messages();
+    } finally {
+      for (const remove of removers) remove();
+      this.#followers.delete(follower);
+      signal?.removeEventListener("abort", stop);
+    }
   }
 
   /** Calls `handler` for each such event, until the returned function is called. */
@@ -167,12 +161,14 @@ export class OpenConversation {
     await this.#timeline.loadOlder();
   }
 
-  /** Returns the content of a message's attachment. */
-  async download(attachmentId: string, options?: CallOptions): Promise<Blob> {
+  /** Returns the content of a message's attachment. For an id, it has a type if this object has seen the message. */
+  async download(attachment: string | Pick<PlainAttachment, "id" | "contentType">, options?: CallOptions): Promise<Blob> {
+    const { id, contentType } = typeof attachment === "string" ? { id: attachment, contentType: "" } : { ...attachment };
+    if (typeof id !== "string") throw malformed("must be one of a message's attachments, or its id", "attachment");
     const chunks = [];
-    const request = { ...this.#target, attachmentId };
+    const request = { ...this.#target, attachmentId: id };
     for await (const chunk of this.#client.chat.download(request, this.#bind(options))) chunks.push(chunk);
-    return new Blob(chunks);
+    return new Blob(chunks, { type: contentType || (this.#contentTypes.get(id) ?? "") });
   }
 
   /** Records that the author has read up to a message, by default the newest. */
@@ -181,16 +177,18 @@ export class OpenConversation {
     await this.#client.desk.markRead(request, this.#bind(options));
   }
 
-  /** Removes all handlers. The conversation stays open. */
+  /** Removes all handlers, and ends `follow`. The conversation stays open, and this object usable. */
   stop(): void {
+    for (const follower of this.#followers) follower.stop();
     for (const handlers of Object.values(this.#handlers)) handlers.clear();
+    this.#timeline?.stop();
     this.#feed?.stop();
     this.#timeline = undefined;
   }
 
   /** Closes the conversation permanently and for everyone, after the messages that wait to be sent. */
   async closeConversation(options?: CallOptions): Promise<void> {
-    await this.#queue;
+    await this.#sender.queue;
     await this.#client.chat.closeConversation(this.#target, this.#bind(options));
   }
 
@@ -208,7 +206,7 @@ export class OpenConversation {
     const request = { requestId: this.#erasureRequestId, reason: ErasureReason.SUBJECT_REQUEST, urgent };
     const target = { case: "subject", value: subject } as const;
     // A message that arrived after the erasure could store the visitor again.
-    await this.#queue;
+    await this.#sender.queue;
     const { erasure, ticket } = await this.#client.erasures.request({ ...request, target }, this.#bind(options));
     return { erasureId: erasure.id, ticket, state: label(ErasureState, erasure.state) };
   }
@@ -220,38 +218,15 @@ export class OpenConversation {
   async #list(view: pb.ListMessagesRequest["view"], options?: CallOptions): Promise<PlainMessage[]> {
     const all: PlainMessage[] = [];
     const request = { ...this.#target, view, pageSize: 1_000 };
-    for await (const message of this.#client.chat.messages(request, this.#bind(options))) all.push(plainMessage(message));
+    for await (const message of this.#client.chat.messages(request, this.#bind(options))) all.push(this.#plain(message));
     return all;
   }
 
-  async #append(
-    earlier: Promise<boolean> | undefined,
-    draft: Draft,
-    options?: CallOptions,
-    annotation?: AnnotationDraft,
-  ): Promise<PlainAck> {
-    const requestId = draft.requestId || newRequestId();
-    if (await earlier) {
-      const description = "an earlier message of this conversation failed; repeat that one first";
-      throw new EunoeError({ code: "ABORTED", reason: "EARLIER_REFUSED", description, retryable: true, requestId });
-    }
-    const { chat } = this.#client;
-    const { pool } = this.#hub;
-    const { files = [] } = draft;
-    const address = { conversationId: this.id, purpose: this.#target.purpose, author: this.#author };
-    const parts = annotation || (draft.text === "" && files.length > 0) ? [] : [text(draft.text)];
-    try {
-      for (const [number, file] of files.entries()) {
-        const header = { ...address, requestId: `${requestId}/${String(number)}` };
-        const id = await withToken(pool, () => chat.upload(header, file, options), options);
-        parts.push(attachment({ id, name: file.name, contentType: file.type || "application/octet-stream" }));
-      }
-      const message = { ...address, requestId, parts, annotation, private: draft.private, parentMessageId: draft.parentId };
-      return plainAck(await withToken(pool, () => chat.append(message, options), options));
-    } catch (thrown) {
-      throw amend(fromThrown(thrown), { requestId });
-    }
-  }
+  readonly #plain = (stored: pb.Message): PlainMessage => {
+    const message = plainMessage(stored);
+    for (const { id, contentType } of message.attachments ?? []) this.#contentTypes.set(id, contentType);
+    return message;
+  };
 
   #runningFeed(): Feed {
     if (this.#feed?.isStopped === false) return this.#feed;
@@ -262,7 +237,8 @@ export class OpenConversation {
       if (this.#handlers.error.size === 0) warn(`a conversation's events have stopped: ${cause.message}`);
       this.#handlers.error.emit(cause);
     };
-    const feed = new Feed(this.#hub, this.#client.chat, this.#target, this.#person, { connection, error });
+    const report = { connection, error };
+    const feed = new Feed(this.#hub, this.#client.chat, this.#target, this.#person, this.#plain, report);
     this.#feed = feed;
     connection("connecting");
     return feed;
@@ -272,6 +248,7 @@ export class OpenConversation {
     const { view: handlers } = this.#handlers;
     const remove = handlers.add(handler);
     if (this.#timeline?.feed.isStopped !== false) {
+      this.#timeline?.stop();
       this.#timeline = new Timeline(this.#runningFeed(), (view) => handlers.emit(view));
     }
     notify(handler, this.#timeline.view);
@@ -282,9 +259,4 @@ export class OpenConversation {
       this.#timeline = undefined;
     };
   }
-}
-
-function blocksLater(thrown: unknown): boolean {
-  const { retryable, outcome } = fromThrown(thrown);
-  return retryable || outcome !== "no_effect";
 }

@@ -13,6 +13,9 @@ export interface ConversationView {
   hasOlder: boolean;
 }
 
+export const LOADING: ConversationView = { state: "loading", messages: [], hasOlder: false };
+export const GONE: ConversationView = { state: "gone", messages: [], hasOlder: false };
+
 /** What the handler of each event gets. */
 export interface ConversationEvents {
   /** Every message from the first, once and in order, except for annotations. */

@@ -1,6 +1,4 @@
 // One subscription for all handlers of a conversation. It starts now, and a handler reads earlier messages in pages.
-import type { MessageInitShape } from "@bufbuild/protobuf";
-
 import { acting, Actor, type Person } from "../calls/actor.js";
 import type { CallOptions } from "../calls/settings.js";
 import { fromThrown } from "../calls/status.js";
@@ -10,7 +8,7 @@ import type * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
 import type { Chat } from "../services/chat.js";
 import { type ConversationEvents, notify } from "./events.js";
 import type { ConnectionState, Hub, Subscriber } from "./hub.js";
-import { type PlainMessage, plainMessage, plainParticipant } from "./plain.js";
+import { type PlainMessage, plainParticipant } from "./plain.js";
 
 /** A closed conversation has no subscription, but can still be annotated, redacted, erased or reopened. */
 const CLOSED_POLL_MS = 15_000;
@@ -22,8 +20,17 @@ export type FeedEvent = "message" | "change" | "reset" | "typing" | "closed";
 export interface Listening {
   /** Whether it stays after `closed`. */
   outlastsClosing?: boolean;
-  /** For `message`: the last one that it has from a page. Without this, it gets all. */
+  /** For `message`: the last one that it does not need. Without this, it gets all. */
   after?: bigint;
+  /** Whether `after` is the head of a page that this feed has just read. */
+  hasPage?: boolean;
+}
+
+/** Consecutive messages, and whether more follow in their direction. */
+export interface Page {
+  messages: pb.Message[];
+  headSeq: bigint;
+  hasMore: boolean;
 }
 
 interface Listener extends Listening {
@@ -56,6 +63,7 @@ export class Feed implements Subscriber {
     readonly chat: Chat,
     readonly target: Subscriber["target"],
     readonly person: Person | undefined,
+    private readonly plain: (message: pb.Message) => PlainMessage,
     private readonly report: { connection: (state: ConnectionState) => void; error: (error: EunoeError) => void },
   ) {}
 
@@ -72,8 +80,8 @@ export class Feed implements Subscriber {
     const listener: Listener = { ...settings, event, handler, next: (settings.after ?? 0n) + 1n };
     if (this.isStopped) return () => undefined;
     this.#listeners.add(listener);
-    if (settings.after === undefined) this.hub.add(this);
-    if (event === "message") this.#catchUp(listener, settings.after === undefined);
+    if (!settings.hasPage) this.hub.add(this);
+    if (event === "message") this.#catchUp(listener, !settings.hasPage);
     return () => {
       this.#listeners.delete(listener);
       if (this.#listeners.size === 0) this.stop();
@@ -111,17 +119,17 @@ export class Feed implements Subscriber {
 
   /** Passes a page to `use`, with all events that the handlers have got meanwhile applied to it. */
   async read(
-    request: MessageInitShape<typeof pb.ListMessagesRequestSchema>,
-    use: (messages: PlainMessage[], page: pb.ListMessagesResponse) => void,
+    fetch: (options: CallOptions) => Promise<Page>,
+    use: (messages: PlainMessage[], page: Page) => void,
   ): Promise<void> {
     for (let isDone = false; !isDone; ) {
       const meanwhile: Meanwhile = { messages: new Map(), hasReset: false };
       this.#reads.add(meanwhile);
-      const page = await this.persist((options) => this.chat.listMessages({ ...request, ...this.target }, options));
+      const page = await this.persist(fetch);
       this.#reads.delete(meanwhile);
       if (page === undefined || this.isStopped) return;
       isDone = !meanwhile.hasReset;
-      if (isDone) use(page.messages.map((it) => plainMessage(meanwhile.messages.get(it.id) ?? it)), page);
+      if (isDone) use(page.messages.map((it) => this.plain(meanwhile.messages.get(it.id) ?? it)), page);
     }
   }
 
@@ -143,7 +151,7 @@ export class Feed implements Subscriber {
     if (event.case === "message" || event.case === "edited" || event.case === "redacted") {
       for (const { messages } of this.#reads) messages.set(event.value.id, event.value);
       if (event.case === "message") this.#onMessage(event.value);
-      else this.#emit("change", plainMessage(event.value));
+      else this.#emit("change", this.plain(event.value));
     } else if (event.case === "erased" || event.case === "withheld") {
       for (const meanwhile of this.#reads) meanwhile.hasReset = true;
       this.#emit("reset", { cause: event.case });
@@ -157,7 +165,7 @@ export class Feed implements Subscriber {
 
   #onMessage(stored: pb.Message): void {
     const readers = [...this.#listeners].filter(({ event }) => event === "message");
-    const message = plainMessage(stored);
+    const message = this.plain(stored);
     this.#head = stored.seq;
     // A node reports no change of a message that it has yet to send, but a page may have had it before the change.
     const isChanged = message.edits > 0 || message.redaction !== undefined;
@@ -177,11 +185,16 @@ export class Feed implements Subscriber {
   /** Reads what a handler lacks. `hasMore` is set if the subscription cannot show whether it lacks any. */
   #catchUp(reader: Listener, hasMore: boolean): void {
     const isBehind = (): boolean => this.#listeners.has(reader) && (hasMore || reader.next <= this.#head);
+    const fetch = async (options: CallOptions): Promise<Page> => {
+      const start = { case: "fromSeq", value: reader.next } as const;
+      const page = await this.chat.listMessages({ ...this.target, start, pageSize: 1_000 }, options);
+      return { ...page, hasMore: page.nextPageToken !== "" };
+    };
     const readAll = async (): Promise<void> => {
       do {
-        await this.read({ start: { case: "fromSeq", value: reader.next }, pageSize: 1_000 }, (messages, page) => {
+        await this.read(fetch, (messages, page) => {
           for (const message of messages) this.#offer(reader, message);
-          hasMore = page.nextPageToken !== "";
+          hasMore = page.hasMore;
         });
       } while (isBehind() && !this.hub.pool.isClosed);
       reader.reading = undefined;

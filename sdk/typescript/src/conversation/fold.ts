@@ -6,7 +6,8 @@ import type { PlainAnnotation, PlainMessage } from "./plain.js";
  * They then have all children of each of their messages, because a child follows its parent.
  */
 export function fold(rows: readonly PlainMessage[]): PlainMessage[] {
-  const [counts, newest] = [new Map<string, number>(), new Map<string, Map<string, PlainAnnotation>>()];
+  const counts = new Map<string, number>();
+  const newest = new Map<string, Map<string, PlainAnnotation>>();
   for (const { parentId, annotation } of rows) {
     if (parentId === undefined || annotation?.name === "") continue;
     if (annotation === undefined) {
@@ -20,7 +21,8 @@ export function fold(rows: readonly PlainMessage[]): PlainMessage[] {
     if (annotation.value !== "") current.set(key, annotation);
   }
   return rows.flatMap((row) => {
-    const [replies, annotations] = [counts.get(row.id), [...(newest.get(row.id)?.values() ?? [])]];
+    const replies = counts.get(row.id);
+    const annotations = [...(newest.get(row.id)?.values() ?? [])];
     if (row.annotation) return [];
     if (replies === undefined && annotations.length === 0) return [row];
     return [{ ...row, ...(replies && { replies }), ...(annotations.length > 0 && { annotations }) }];

@@ -15,6 +15,13 @@ export interface PlainParticipant {
   kind: Label<typeof pb.ParticipantKind>;
 }
 
+export interface PlainAttachment {
+  id: string;
+  name: string;
+  contentType: string;
+  size: number;
+}
+
 export type PlainPart =
   | { type: "text"; text: string }
   | { type: "data"; contentType: string; base64: string }
@@ -29,6 +36,10 @@ export interface PlainAnnotation {
   /** Empty takes the annotation back. */
   value: string;
   author: PlainParticipant;
+  /** The author's. The SDK always sets it. */
+  subject?: string;
+  /** The author's. The SDK always sets it. */
+  kind?: PlainParticipant["kind"];
   /** The sequence number of the message that stores it. */
   seq: number;
   private: boolean;
@@ -40,9 +51,15 @@ export interface PlainMessage {
   seq: number;
   time: string;
   author: PlainParticipant;
+  /** The author's. The SDK always sets it. */
+  subject?: string;
+  /** The author's. The SDK always sets it. */
+  kind?: PlainParticipant["kind"];
   /** The readable text parts, one per line. */
   text: string;
   parts: PlainPart[];
+  /** The readable attachments among `parts`. The SDK always sets it. */
+  attachments?: PlainAttachment[];
   state: Label<typeof pb.ContentState>;
   private: boolean;
   edits: number;
@@ -78,13 +95,16 @@ export interface PlainAck {
 /** Converts a message from any call of the client. */
 export function plainMessage(message: pb.Message): PlainMessage {
   const { id, edits, editTime, redaction, parentMessageId, replies, annotations, annotation } = message;
+  const author = plainParticipant(message.author);
   return {
     id,
     seq: Number(message.seq),
     time: iso(message.time),
-    author: plainParticipant(message.author),
+    author,
+    ...author,
     text: textOf(message),
     parts: message.parts.map(plainPart),
+    attachments: message.parts.flatMap(({ content }) => (content.case === "attachment" ? plainFile(content.value) : [])),
     state: label(pb.ContentState, message.state),
     private: message.private,
     edits,
@@ -101,7 +121,12 @@ export function plainMessage(message: pb.Message): PlainMessage {
 }
 
 function plainAnnotation({ name, value, author, seq, private: isPrivate }: pb.Annotation): PlainAnnotation {
-  return { name, value, author: plainParticipant(author), seq: Number(seq), private: isPrivate };
+  const plain = plainParticipant(author);
+  return { name, value, author: plain, ...plain, seq: Number(seq), private: isPrivate };
+}
+
+function plainFile({ id, name, contentType, size }: pb.Attachment): PlainAttachment {
+  return { id, name, contentType, size: Number(size) };
 }
 
 export function plainAck(ack: pb.Ack): PlainAck {
@@ -133,10 +158,8 @@ function plainPart({ content, state }: pb.Part): PlainPart {
       return { type: "data", contentType: content.value.contentType, base64: base64Encode(content.value.value) };
     case "quotedMessageId":
       return { type: "quote", messageId: content.value };
-    case "attachment": {
-      const { id, name, contentType, size } = content.value;
-      return { type: "attachment", id, name, contentType, size: Number(size) };
-    }
+    case "attachment":
+      return { type: "attachment", ...plainFile(content.value) };
     case undefined:
       return { type: "unreadable", state: label(pb.ContentState, state) };
   }

@@ -3,10 +3,11 @@ import { newRequestId } from "../calls/requests.js";
 import { fromThrown } from "../calls/status.js";
 import type { Client } from "../client.js";
 import type { EunoeError } from "../error.js";
-import type { Draft, OpenConversation } from "./conversation.js";
+import type { OpenConversation } from "./conversation.js";
 import { type ConversationView, Handlers } from "./events.js";
 import type { ConnectionState } from "./hub.js";
 import type { ConversationOptions } from "./open.js";
+import type { Draft } from "./sender.js";
 
 const OPEN_RETRY_MS = 2_000;
 const LOADING: ConversationView = { state: "loading", messages: [], hasOlder: false };

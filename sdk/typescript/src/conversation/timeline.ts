@@ -1,24 +1,34 @@
 // Keeps the view of a conversation current, and deletes the content that Eunoe no longer serves.
-import { ContentState, ConversationState, Order } from "../generated/eunoe/chat/v1/chat_pb.js";
-import type { ConversationView } from "./events.js";
+import type { CallOptions } from "../calls/settings.js";
+import { ContentState, ConversationState } from "../generated/eunoe/chat/v1/chat_pb.js";
+import { readBackward } from "./backward.js";
+import { type ConversationView, GONE, LOADING } from "./events.js";
 import type { Feed } from "./feed.js";
 import { fold } from "./fold.js";
 import type { PlainMessage } from "./plain.js";
 
 const PAGE_SIZE = 50;
-const PAGE_SIZE_MAX = 1_000;
+/** The most messages that are read again after a reset. */
+const RELOAD_MAX = 1_000;
+/** How long the view may show content that a reset has outdated. */
+const OUTDATED_MS = 1_000;
 const LASTING = { outlastsClosing: true };
-const GONE: ConversationView = { state: "gone", messages: [], hasOlder: false };
 
 export class Timeline {
-  view: ConversationView = { state: "loading", messages: [], hasOlder: false };
+  view = LOADING;
   /** The messages without a gap, annotations included. */
   #rows: readonly PlainMessage[] = [];
   readonly #removers: (() => void)[];
   #removeReader: (() => void) | undefined;
   /** Counts the resets, each of which outdates the reads in progress. */
   #resets = 0;
+  /** Runs while the view is outdated. */
+  #outdated: ReturnType<typeof setTimeout> | undefined;
+  /** How many messages the newest read asks for. */
+  #count = PAGE_SIZE;
   #isClosed = false;
+  #isStopped = false;
+  #loading: Promise<void>;
   #older: Promise<void> | undefined;
 
   constructor(
@@ -30,11 +40,13 @@ export class Timeline {
       feed.on("reset", ({ cause }) => this.#reset(cause === "gone"), LASTING),
       feed.on("closed", () => this.#close(), LASTING),
     ];
-    void this.#load(PAGE_SIZE);
+    this.#loading = this.#load();
   }
 
   stop(): void {
     this.#resets++;
+    this.#isStopped = true;
+    clearTimeout(this.#outdated);
     for (const remove of [this.#removeReader, ...this.#removers]) remove?.();
   }
 
@@ -42,58 +54,75 @@ export class Timeline {
     return (this.#older ??= this.#readOlder().finally(() => (this.#older = undefined)));
   }
 
-  /** Reads pages until one has more than annotations. */
+  /** Starts again after a reset. */
   async #readOlder(): Promise<void> {
-    const resets = this.#resets;
-    for (let first, isDone = false; !isDone && this.view.hasOlder && (first = this.#rows[0]); ) {
-      const start = { case: "fromSeq", value: BigInt(first.seq - 1) } as const;
-      isDone = true;
-      await this.feed.read({ start, order: Order.BACKWARD, pageSize: PAGE_SIZE }, (older, { nextPageToken }) => {
-        if (resets !== this.#resets) return;
-        isDone = older.some(({ annotation }) => annotation === undefined);
-        this.#set({ hasOlder: nextPageToken !== "" }, [...older.reverse(), ...this.#rows]);
-      });
+    if (!this.view.hasOlder) return;
+    for (let isDone = false; !isDone; ) {
+      const resets = this.#resets;
+      await this.#loading;
+      if (resets !== this.#resets) continue;
+      const [first] = this.#rows;
+      if (first === undefined || !this.view.hasOlder || this.#isStopped || this.feed.isStopped) return;
+      await this.feed.read(
+        (options) => readBackward(this.feed, PAGE_SIZE, BigInt(first.seq - 1), options),
+        (older, { hasMore }) => {
+          isDone = resets === this.#resets;
+          if (isDone) this.#set({ hasOlder: hasMore }, [...older.reverse(), ...this.#rows]);
+        },
+      );
     }
   }
 
-  async #load(pageSize: number): Promise<void> {
-    const [{ chat, target }, resets] = [this.feed, this.#resets];
-    const found = await this.feed.persist((options) => chat.getConversation(target, options));
+  async #load(): Promise<void> {
+    const { feed } = this;
+    const resets = this.#resets;
+    const orDrop =
+      <T>(read: (options: CallOptions) => Promise<T>) =>
+      (options: CallOptions): Promise<T> =>
+        read(options).catch((error: unknown) => {
+          if (resets === this.#resets && this.#outdated !== undefined) this.#replace(LOADING, []);
+          throw error;
+        });
+    const found = await feed.persist(orDrop((options) => feed.chat.getConversation(feed.target, options)));
     if (found === undefined || resets !== this.#resets) return;
-    if (found.conversation?.contentState !== ContentState.OK) return this.#set(GONE, []);
+    if (found.conversation?.contentState !== ContentState.OK) return this.#replace(GONE, []);
     this.#isClosed ||= found.conversation.state !== ConversationState.OPEN;
-    await this.feed.read({ order: Order.BACKWARD, pageSize }, (newest, { headSeq, nextPageToken }) => {
-      if (resets !== this.#resets) return;
-      this.#removeReader = this.feed.on(
-        "message",
-        (message) => {
-          // A closed conversation accepts annotations.
-          this.#isClosed &&= message.annotation !== undefined;
-          this.#set({ state: this.#isClosed ? "closed" : "open" }, [...this.#rows, message]);
-        },
-        { ...LASTING, after: headSeq },
-      );
-      const state = this.#isClosed ? "closed" : "open";
-      this.#set({ state, hasOlder: nextPageToken !== "" }, newest.reverse());
-    });
-    if (resets !== this.#resets || this.view.messages.length > 0) return;
-    // A reset may have outdated a read that is still in progress.
-    await this.#older;
-    await this.loadOlder();
+    await feed.read(
+      orDrop((options) => readBackward(feed, this.#count, undefined, options)),
+      (newest, { headSeq, hasMore }) => {
+        if (resets !== this.#resets) return;
+        const listening = { ...LASTING, after: headSeq, hasPage: true };
+        this.#removeReader = feed.on("message", (message) => this.#append(message), listening);
+        this.#replace({ state: this.#isClosed ? "closed" : "open", hasOlder: hasMore }, newest.reverse());
+      },
+    );
   }
 
-  /** The event does not name the content, so this drops all of it before it reads what remains. */
+  #append(message: PlainMessage): void {
+    // A closed conversation accepts annotations.
+    this.#isClosed &&= message.annotation !== undefined;
+    this.#set({ state: this.#isClosed ? "closed" : "open" }, [...this.#rows, message]);
+  }
+
+  /** The event does not name the content, so this reads all of it again. */
   #reset(isGone: boolean): void {
-    const pageSize = Math.min(PAGE_SIZE_MAX, Math.max(PAGE_SIZE, this.#rows.length));
     this.#resets++;
     this.#removeReader?.();
-    this.#set(isGone ? GONE : { hasOlder: false }, []);
-    if (!isGone) void this.#load(pageSize);
+    if (isGone) return this.#replace(GONE, []);
+    this.#count = Math.min(RELOAD_MAX, Math.max(this.#count, this.view.messages.length));
+    if (this.view.state !== "loading") this.#outdated ??= setTimeout(() => this.#replace(LOADING, []), OUTDATED_MS);
+    this.#loading = this.#load();
   }
 
   #close(): void {
     this.#isClosed = true;
     if (this.view.state === "open") this.#set({ state: "closed" });
+  }
+
+  #replace(change: Partial<ConversationView>, rows: readonly PlainMessage[]): void {
+    clearTimeout(this.#outdated);
+    this.#outdated = undefined;
+    this.#set(change, rows);
   }
 
   #set(change: Partial<ConversationView>, rows?: readonly PlainMessage[]): void {

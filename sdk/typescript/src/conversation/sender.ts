@@ -1,0 +1,148 @@
+// Stores the messages of one conversation object in the order of the calls.
+import { create } from "@bufbuild/protobuf";
+import { base64Decode } from "@bufbuild/protobuf/wire";
+
+import { checkKeys } from "../calls/keys.js";
+import type { Pool } from "../calls/pool.js";
+import { newRequestId } from "../calls/requests.js";
+import type { CallOptions } from "../calls/settings.js";
+import { fromThrown } from "../calls/status.js";
+import { withToken } from "../calls/temporary.js";
+import { amend, EunoeError, malformed } from "../error.js";
+import { type Part, type Participant, PartSchema } from "../generated/eunoe/chat/v1/chat_pb.js";
+import { attachment, text } from "../input.js";
+import type { Chat } from "../services/chat.js";
+import { warn } from "../warn.js";
+import { type PlainAck, plainAck, type PlainMessage, type PlainPart } from "./plain.js";
+
+const DRAFT_KEYS = ["text", "parts", "files", "private", "parentId", "requestId"];
+const PART_KEYS = { text: ["text"], data: ["contentType", "base64"], quote: ["messageId"] };
+
+/** A part that can be sent as it was read. */
+export type DraftPart = Extract<PlainPart, { type: keyof typeof PART_KEYS }>;
+
+/** A message to send. */
+export interface Draft {
+  /** It may be empty if there are parts or files. */
+  text: string;
+  /** Follow the text. */
+  parts?: readonly DraftPart[] | undefined;
+  /** Files to attach, such as those of a file input. */
+  files?: readonly (Blob & { name: string })[] | undefined;
+  /** Makes it a note that the visitor never sees. Only agents and bots write notes. */
+  private?: boolean | undefined;
+  /** Puts it in the thread of this message, which must have no parent itself. */
+  parentId?: string | undefined;
+  /** To repeat a failed `send`, pass its error's `requestId`. The message is then stored at most once. */
+  requestId?: string | undefined;
+}
+
+/** An annotation to set. */
+export interface AnnotationDraft extends Pick<Draft, "private" | "requestId"> {
+  /** At most 64 bytes, such as `vote`. */
+  name: string;
+  /** At most 256 bytes. */
+  value: string;
+}
+
+interface Outgoing extends Omit<Draft, "text" | "parts"> {
+  parts: Part[];
+  annotation?: { name: string; value: string };
+}
+
+/** Copies the argument of `send`. Of a message that was read, the text is sent without the parts that repeat it. */
+export function draftOf(message: string | Draft | PlainMessage): Draft {
+  if (typeof message === "string") return { text: message };
+  const copy = { ...message };
+  return "seq" in copy ? { ...copy, parts: undefined } : copy;
+}
+
+export class Sender {
+  /** Resolves after the waiting messages, with whether one of them failed and may yet be stored. */
+  queue: Promise<boolean> | undefined;
+
+  constructor(
+    private readonly pool: Pool,
+    private readonly chat: Chat,
+    private readonly address: { conversationId: string; purpose: string; author: Participant | undefined },
+  ) {}
+
+  send(draft: Draft, options: CallOptions): Promise<PlainAck> {
+    checkKeys({ name: "the message", keys: DRAFT_KEYS, isOfMessage: true }, draft);
+    if (typeof draft.text !== "string") throw malformed('a message needs a text, which may be ""', "text");
+    const { parts: given = [], files = [] } = draft;
+    if (!Array.isArray(given)) throw malformed("must be a list of parts", "parts");
+    const hasMore = given.length + files.length > 0;
+    const parts = [...(draft.text === "" && hasMore ? [] : [text(draft.text)]), ...given.map(partOf)];
+    const isBlank = ({ content }: Part): boolean => content.case === "text" && content.value.trim() === "";
+    if (files.length === 0 && parts.every(isBlank)) warn("a message has nothing but blank text, and is stored anyway");
+    return this.#enqueue({ ...draft, parts }, options);
+  }
+
+  annotate(parentId: string, draft: AnnotationDraft, options: CallOptions): Promise<PlainAck> {
+    checkKeys({ name: "the annotation", keys: ["name", "value", "private", "requestId"], isOfMessage: true }, draft);
+    const { name, value, private: isPrivate, requestId } = draft;
+    if (typeof value !== "string") throw malformed('an annotation needs a value; "" takes it back', "value");
+    return this.#enqueue({ parts: [], annotation: { name, value }, parentId, private: isPrivate, requestId }, options);
+  }
+
+  async #enqueue(message: Outgoing, options: CallOptions): Promise<PlainAck> {
+    const sent = this.#append(this.queue, message, options);
+    const queue = sent.then(() => false, blocksLater);
+    this.queue = queue;
+    try {
+      return await sent;
+    } finally {
+      if (this.queue === queue) this.queue = undefined;
+    }
+  }
+
+  async #append(earlier: Promise<boolean> | undefined, outgoing: Outgoing, options: CallOptions): Promise<PlainAck> {
+    const requestId = outgoing.requestId || newRequestId();
+    if (await earlier) {
+      const description = "an earlier message of this conversation failed; repeat that one first";
+      throw new EunoeError({ code: "ABORTED", reason: "EARLIER_REFUSED", description, retryable: true, requestId });
+    }
+    const { pool, chat, address } = this;
+    const { parts, annotation, files = [], parentId: parentMessageId } = outgoing;
+    try {
+      for (const [number, file] of files.entries()) {
+        const header = { ...address, requestId: `${requestId}/${String(number)}` };
+        const id = await withToken(pool, () => chat.upload(header, file, options), options);
+        parts.push(attachment({ id, name: file.name, contentType: file.type || "application/octet-stream" }));
+      }
+      const message = { ...address, requestId, parts, annotation, private: outgoing.private, parentMessageId };
+      return plainAck(await withToken(pool, () => chat.append(message, options), options));
+    } catch (thrown) {
+      throw amend(fromThrown(thrown), { requestId });
+    }
+  }
+}
+
+function partOf(part: DraftPart | undefined): Part {
+  if (!part || !Object.hasOwn(PART_KEYS, part.type)) {
+    throw malformed('a part must have the type "text", "data" or "quote"; send an attachment in files', "parts");
+  }
+  const keys = PART_KEYS[part.type];
+  checkKeys({ name: "the part", keys: ["type", ...keys], isOfMessage: true }, part);
+  if (keys.some((key) => typeof Reflect.get(part, key) !== "string")) {
+    throw malformed(`a ${part.type} part needs ${keys.join(" and ")} as text`, "parts");
+  }
+  if (part.type === "text") return text(part.text);
+  if (part.type === "quote") return create(PartSchema, { content: { case: "quotedMessageId", value: part.messageId } });
+  const value = { contentType: part.contentType, value: bytesOf(part.base64) };
+  return create(PartSchema, { content: { case: "data", value } });
+}
+
+function bytesOf(base64: string): Uint8Array {
+  try {
+    return base64Decode(base64);
+  } catch {
+    throw malformed("a data part's base64 is not Base64", "parts");
+  }
+}
+
+function blocksLater(thrown: unknown): boolean {
+  const { retryable, outcome } = fromThrown(thrown);
+  return retryable || outcome !== "no_effect";
+}
