@@ -52,7 +52,15 @@ def test_the_history_has_the_replies_and_annotations_of_the_nodes_views(context,
     ]
     assert values(first) == ["public", "private", "up"]
     assert second["annotations"] == [
-        {"name": "stars", "value": "5", "author": "visitor/1", "seq": ack["seq"], "private": False}
+        {
+            "name": "stars",
+            "value": "5",
+            "author": "visitor/1",
+            "subject": "visitor/1",
+            "kind": "visitor",
+            "seq": ack["seq"],
+            "private": False,
+        }
     ]
     assert (opened.roots(), opened.thread(root), opened.thread(third["id"])) == ([first, third], [second], [])
     assert json.loads(json.dumps(history)) == history
