@@ -97,6 +97,53 @@ def test_a_pop_and_a_compaction_leave_annotations_alone(client, monkeypatch):
     assert [it.annotation.value for it in stored(client) if it.HasField("annotation")] == ["up", "down"]
 
 
+def interrupt_each_batch(client, monkeypatch, interrupt):
+    """Calls `interrupt` before the first batch and after each."""
+    plain = client.append_atomically
+    before = [interrupt]
+
+    def append(*arguments, **options):
+        while before:
+            before.pop()()
+        acks = plain(*arguments, **options)
+        interrupt()
+        return acks
+
+    monkeypatch.setattr(client, "append_atomically", append)
+
+
+@pytest.mark.parametrize("count", [1, 200, 450])
+def test_a_compaction_passes_annotations_and_notes_between_its_batches(client, monkeypatch, count):
+    asyncio.run(session(client).add_items(items_of("old")))
+    [thread] = client.conversations("anna", purpose="support")
+    desk = client.conversation(id=thread.id, purpose="support", author=content.agent("tom"))
+    rated = stored(client)[0].id
+    interrupt_each_batch(
+        client, monkeypatch, lambda: (desk.annotate(rated, "vote", "up"), desk.send("note", private=True))
+    )
+    items = items_of(*(f"item {number}" for number in range(count)))
+    compact(session(client), items)
+    assert asyncio.run(session(client).get_items()) == items
+    texts = [content.text_of(it) for it in stored(client)]
+    assert (texts.count("item 0"), texts.count("old"), texts.count("note")) == (1, 0, count // 200 + 2)
+
+
+def test_a_compaction_fails_if_an_item_comes_between_its_batches(client, monkeypatch):
+    asyncio.run(session(client).add_items(items_of("old")))
+    [thread] = client.conversations("anna", purpose="support")
+    plain = client.append_atomically
+
+    def append(*arguments, **options):
+        acks = plain(*arguments, **options)
+        client.append(thread.id, content.visitor("anna"), "new", purpose="support")
+        return acks
+
+    monkeypatch.setattr(client, "append_atomically", append)
+    with pytest.raises(errors.AbortedError, match="HEAD_DIFFERS"):
+        compact(session(client), items_of(*["long"] * 250))
+    assert asyncio.run(session(client).get_items()) == items_of("old", "new")
+
+
 def test_a_compaction_leaves_the_summary_or_the_old_items(client, cluster, context, monkeypatch):
     asyncio.run(session(client).add_items(items_of("old")))
     plain, calls = client.append_atomically, []

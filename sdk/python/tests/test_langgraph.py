@@ -15,7 +15,7 @@ from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.types import Command, Send, interrupt
 
-from eunoe import errors, types
+from eunoe import content, errors, types
 from eunoe.adapters import _threads
 from eunoe.adapters.langgraph import EunoeSaver
 
@@ -48,6 +48,29 @@ def contents(state):
 def stored(client):
     [thread] = client.conversations("anna", purpose="support", by_activity=True)
     return list(client.messages(thread.id, purpose="support"))
+
+
+@pytest.mark.parametrize("has_ids", [True, False])
+def test_an_annotation_after_each_batch_of_a_long_write_stores_nothing_twice(client, saver, monkeypatch, has_ids):
+    graph(saver, echo).invoke({"messages": [HumanMessage("first")]}, CONFIG)
+    [thread] = client.conversations("anna", purpose="support")
+    chat = client.conversation(id=thread.id, purpose="support", author=content.visitor("anna"))
+    rated = stored(client)[0].id
+    plain = client.append_atomically
+
+    def append(*arguments, **options):
+        acks = plain(*arguments, **options)
+        chat.annotate(rated, "vote", "up")
+        return acks
+
+    monkeypatch.setattr(client, "append_atomically", append)
+    texts = [f"text {number}" for number in range(450)]
+    messages = [HumanMessage(text, id=text if has_ids else None) for text in texts]
+    graph(saver, echo).invoke({"messages": messages}, CONFIG, durability="sync")
+    state = graph(EunoeSaver(client, purpose="support"), echo).get_state(CONFIG).values
+    assert contents(state) == ["first", "echo 1", *texts, "echo 452"]
+    found = [part.text for it in stored(client) for part in it.parts if part.text.startswith("text ")]
+    assert sorted(found) == sorted(texts)
 
 
 def test_the_conformance_suite_passes(client):

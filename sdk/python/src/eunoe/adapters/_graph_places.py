@@ -75,6 +75,21 @@ class Known:
     def replace(self, other: "Known") -> None:
         self.__dict__.update(other.__dict__)
 
+    def adopt(self, other: "Known", before: int, head: int) -> None:
+        """Takes from `other` what it knows of the records after `before`, of which only those up to `head` exist."""
+        stored = range(before + 1, head + 1)
+        used = {seq for message in stored for seq in other.needs.get(message, ())}
+        # A message that was not stored has no claim to a text.
+        self.claims = {
+            place: claim if place[0] in used else self.claims.get(place, Claim(claim.day))
+            for place, claim in other.claims.items()
+            if place[0] <= head
+        }
+        self.texts = {key: [it for it in places if it[0] <= head] for key, places in other.texts.items()}
+        self.messages = {key: [it for it in own if it <= head] for key, own in other.messages.items()}
+        self.days = {seq: day for seq, day in other.days.items() if seq <= head}
+        self.needs = {seq: needs for seq, needs in other.needs.items() if seq <= head}
+
     def keep(self, seqs: set[int]) -> None:
         """Forgets all other records."""
         self.texts = {key: [it for it in places if it[0] in seqs] for key, places in self.texts.items()}

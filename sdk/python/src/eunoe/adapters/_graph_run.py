@@ -102,18 +102,22 @@ class Run:
         for attempt in range(1, _ATTEMPTS + 1):
             if self._is_erased:
                 raise erased()
-            add(writer := Writer(self.threads, self._codec, self.person, self._head, self._known))
+            before = self._head
+            add(writer := Writer(self.threads, self._codec, self.person, before, self._known))
             try:
-                self.threads.append(self.conversation, writer.records, self._head)
+                for batch in self.threads.batches(self.conversation, writer.records):
+                    self._head = self.threads.store(batch, self._head)
             except AbortedError as error:
                 if error.reason != "HEAD_DIFFERS" or attempt == _ATTEMPTS:
                     raise
+                if self._head > before:
+                    # The remaining records have wrong positions now. Their next form refers to the stored ones.
+                    self._known.adopt(writer.known, before, self._head)
                 self._catch_up()
                 continue
             except FailedPreconditionError as error:
                 self._is_erased = error.reason == "ERASED"
                 raise
-            self._head += len(writer.records)
             self._known.replace(writer.known)
             self._channels |= writer.channels
             return

@@ -55,8 +55,10 @@ class Threads:
     def __init__(self, client: Client, purpose: str, application: str, retention_class: str) -> None:
         if not isinstance(client, Client):
             raise InvalidArgumentError("INVALID_ARGUMENT", "expected a blocking eunoe.Client", field="client")
-        self.client, self.purpose = client, purpose
-        self._application, self._retention_class = application, retention_class
+        self.client = client
+        self.purpose = purpose
+        self._application = application
+        self._retention_class = retention_class
 
     def author(self, role: str, person: str) -> types.Participant:
         return content.visitor(person) if role == "user" else content.bot(f"{self._application}/{role}")
@@ -168,8 +170,12 @@ class Threads:
             return None
         return _texts.loads(_texts.texts_of(message), self.data(conversation, message.parts[-1]))
 
-    def append(self, conversation: str, records: Sequence[Record], head: int | None = None) -> None:
-        """Stores all records or none, unless they exceed one batch. `head` must be the last message."""
+    def append(self, conversation: str, records: Sequence[Record]) -> None:
+        """Stores all records or none, unless they exceed one batch."""
+        for batch in self.batches(conversation, records):
+            self.store(batch, None)
+
+    def batches(self, conversation: str, records: Sequence[Record]) -> list[list[types.MessageInput]]:
         batches: list[list[types.MessageInput]] = []
         size = 0
         for record in records:
@@ -187,11 +193,14 @@ class Threads:
                 batches.append([])
                 size = message.ByteSize()
             batches[-1].append(message)
-        for batch in batches:
-            acks = self.client.append_atomically(batch, expected_head_seq=head)
-            if acks[-1].state == _ERASED:
-                raise erased()
-            head = None if head is None else acks[-1].seq
+        return batches
+
+    def store(self, batch: Sequence[types.MessageInput], head: int | None) -> int:
+        """Returns the new head. Fails with `HEAD_DIFFERS` unless `head` is the last message."""
+        last = self.client.append_atomically(batch, expected_head_seq=head)[-1]
+        if last.state == _ERASED:
+            raise erased()
+        return last.seq
 
 
 def _unless_withheld(message: types.Message) -> types.Message:

@@ -16,7 +16,8 @@ from . import _texts
 from ._threads import OK, Record, Threads, content_type_of, erased, required
 
 _REDACTED = types.ContentState.CONTENT_STATE_REDACTED
-# Follows the items of a compaction, and has their number. They count only with it, and then nothing earlier does.
+# Follows the items of a compaction, and has its distance from the first of them. They count only with it, and then
+# nothing earlier does.
 _COMPACTION = "application/vnd.eunoe.compaction"
 # No person has it.
 _ERASED_GENERATION = bytes(16)
@@ -26,6 +27,13 @@ def _role(item: Any) -> str:
     if str(item.get("type")).endswith("_output"):
         return "tool"
     return {"user": "user", "system": "system", "developer": "system"}.get(item.get("role"), "assistant")
+
+
+def _is_foreign(message: types.Message) -> bool:
+    """Returns whether a message is an annotation or a desk's own note, which is a private one without an item."""
+    if message.HasField("annotation"):
+        return True
+    return message.private and (message.state != OK or content_type_of(message) != _texts.JSON)
 
 
 class EunoeSession:
@@ -134,32 +142,40 @@ class EunoeSession:
         self._threads.append(self._conversation(creates=True), records)
 
     def _replace(self, records: list[Record]) -> None:
-        threads, conversation = self._threads, self._conversation(creates=True)
-        old = list(threads.messages(conversation, annotations=True))
-        end = Record(threads.author("state", self._person), [], str(len(records)).encode(), _COMPACTION)
-        self._append_after(conversation, len(old), [*records, end])
+        conversation = self._conversation(creates=True)
+        old = list(self._threads.messages(conversation, annotations=True))
+        self._append_compaction(conversation, old[-1].seq if old else 0, records)
         try:
-            for message in (it for it in old if not it.HasField("annotation")):
-                # A private note without an item is a desk's own.
-                if message.state == OK and (not message.private or content_type_of(message) == _texts.JSON):
-                    threads.redact(conversation, message.seq)
+            for message in old:
+                if message.state == OK and not _is_foreign(message):
+                    self._threads.redact(conversation, message.seq)
         except FailedPreconditionError as error:
             # The history is replaced. The next compaction removes what the hold has kept.
             if error.reason != "LEGAL_HOLD":
                 raise
 
-    def _append_after(self, conversation: str, head: int, records: list[Record]) -> None:
-        """Fails if anything but annotations follows `head`."""
-        while True:
+    def _append_compaction(self, conversation: str, head: int, records: list[Record]) -> None:
+        """Fails if the history gets another item after `head`. Other messages may come before and between batches."""
+        end = Record(self._threads.author("state", self._person), [], b"0", _COMPACTION)
+        batches = self._threads.batches(conversation, [*records, end])
+        first = 0
+        while batches:
+            batch = batches[0]
+            start = first or head + 1
+            if len(batches) == 1:
+                batch[-1].parts[-1].data.value = str(head + len(batch) - start).encode()
             try:
-                return self._threads.append(conversation, records, head)
+                head = self._threads.store(batch, head)
             except AbortedError as error:
                 if error.reason != "HEAD_DIFFERS":
                     raise
                 newer = list(self._threads.messages(conversation, from_seq=head + 1, annotations=True))
-                if not newer or not all(it.HasField("annotation") for it in newer):
+                if not newer or not all(map(_is_foreign, newer)):
                     raise
                 head = newer[-1].seq
+                continue
+            first = start
+            del batches[0]
 
     def _pop(self) -> TResponseInputItem | None:
         for seq, item in self._newest_first(16):
