@@ -23,15 +23,36 @@ def output(cluster: Cluster, *command: str | Path) -> str:
     return subprocess.check_output(command, cwd=cluster.root, text=True, timeout=2 * TIMEOUT)
 
 
-def test_the_python_quickstart_runs_from_the_installed_wheel(cluster: Cluster) -> None:
+def run_python_quickstart(cluster: Cluster) -> None:
     code = (ROOT / "sdk/python/quickstart.py").read_text()
     page = (ROOT / "docs/guide/python.md").read_text()
     assert f"```python\n{code}```" in page
     (cluster.root / "quickstart.py").write_text(code)
+    (cluster.root / "python-receipt.json").unlink(missing_ok=True)
     printed = shell(cluster, '"$EUNOE_WHEEL_PYTHON" -I quickstart.py')
     assert printed.startswith("1 Guten Tag!\n") and f"```\n{printed}```" in page
+    (cluster.root / "policy").unlink(missing_ok=True)
     cluster.run("audit", "policy", "-o", "policy")
-    cluster.run("verify", "receipt", "receipt.json", "--policy", "policy")
+    cluster.run("verify", "receipt", "python-receipt.json", "--policy", "policy")
+
+
+def test_the_python_quickstart_runs_twice_from_the_installed_wheel(cluster: Cluster) -> None:
+    for _ in range(2):
+        run_python_quickstart(cluster)
+
+
+def test_the_python_quickstart_leaves_the_results_of_the_other_pages_alone(cluster: Cluster) -> None:
+    run_readme(cluster)
+    page = (ROOT / "docs/guide/quickstart.md").read_text()
+    writes = re.findall(r"^eunoe (?:conversation create|append|edit|redact) .*\n", page, re.MULTILINE)
+    assert len(writes) == 4
+    shell(cluster, "".join(writes))
+    read = ("read", "--tenant", "acme", "--ref", "ticket-1")
+    before = (cluster.run(*read), (cluster.root / "receipt.json").read_bytes())
+    run_python_quickstart(cluster)
+    assert (cluster.run(*read), (cluster.root / "receipt.json").read_bytes()) == before
+    cluster.run("subject", "erase", "--tenant", "acme", "visitor/1", "--urgent", "--wait", "destroyed")
+    run_python_quickstart(cluster)
 
 
 def test_the_rust_quickstart_runs(cluster: Cluster) -> None:
@@ -51,14 +72,19 @@ def shell(cluster: Cluster, script: str) -> str:
     return output(cluster, "env", *settings, "bash", "-euo", "pipefail", "-c", script)
 
 
-def test_the_readmes_five_commands_end_with_a_valid_receipt(cluster: Cluster) -> None:
+def run_readme(cluster: Cluster) -> str:
     job, start = blocks("../../README.md", "sh")
     # The fixture has built and started the cluster.
     start = re.sub(r"^(make build|eunoe dev) .*\n", "", start, flags=re.MULTILINE)
     job = job.replace("ERASURE -o", '"$(eunoe erasure list | grep -oE "[0-9a-f]{32}")" -o')
     (cluster.root / "data").symlink_to(ROOT / "data")
-    printed = shell(cluster, start + job)
-    assert len(job.splitlines()) == 5 and "It is 40-2291." in printed
+    assert len(job.splitlines()) == 5
+    return shell(cluster, start + job)
+
+
+def test_the_readmes_five_commands_end_with_a_valid_receipt(cluster: Cluster) -> None:
+    printed = run_readme(cluster)
+    assert "It is 40-2291." in printed
     assert 'the ticket identifies the erased data: "visitor/kiosk-0001"' in printed
 
 
