@@ -58,9 +58,19 @@ export interface Client {
   close(): void;
 }
 
+const POOL = Symbol("pool");
+
+type PooledClient = Client & { [POOL]?: Pool };
+
+/** A program's own imitation of a client has none. */
+export function poolOf(client: PooledClient): Pool | undefined {
+  return client[POOL];
+}
+
 export function createClient(pool: Pool): Client {
   const hub = new Hub(pool);
-  const client: Client = {
+  const client: PooledClient = {
+    [POOL]: pool,
     tenant: pool.tenant,
     chat: bindChat(pool),
     desk: bindDesk(pool),

@@ -17,6 +17,8 @@ export class Tokens {
   person: Person | undefined;
   /** The ask that has not returned yet. */
   asking: Promise<string> | undefined;
+  /** How many asks have failed, or named nobody. */
+  failures = 0;
   readonly #source: TokenSource;
 
   constructor(source: TokenSource) {
@@ -37,7 +39,7 @@ export class Tokens {
         // An abandoned ask may name a person who has signed out since.
         if (this.asking !== asking) throw tokenIsLate();
         this.#note(personOf(token));
-        this.abandon(asking);
+        this.asking = undefined;
         return token;
       },
       (error: unknown) => {
@@ -49,13 +51,15 @@ export class Tokens {
     return asking;
   }
 
-  /** Makes the next `get` ask again. */
+  /** Counts an ask as failed, so that the next `get` asks again. */
   abandon(asking: Promise<string>): void {
-    if (this.asking === asking) this.asking = undefined;
+    if (this.asking !== asking) return;
+    this.asking = undefined;
+    this.failures++;
   }
 
   #note(person: Person | undefined): void {
-    if (person === undefined) return;
+    if (person === undefined) return void this.failures++;
     this.person = person;
     for (const watcher of [...this.watchers]) watcher(person);
   }

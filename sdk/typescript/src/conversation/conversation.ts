@@ -212,7 +212,7 @@ export class OpenConversation {
   }
 
   #bind(options: CallOptions | undefined): CallOptions {
-    return acting(options, new Actor(this.#person));
+    return this.#person === undefined ? acting(options) : acting(options, new Actor(this.#person));
   }
 
   async #list(view: pb.ListMessagesRequest["view"], options?: CallOptions): Promise<PlainMessage[]> {

@@ -78,7 +78,7 @@ export async function findOrCreate(
   }
 }
 
-function checkSettings(settings: ConversationOptions): void {
+export function checkSettings(settings: ConversationOptions): void {
   checkKeys({ name: "the conversation's options", keys: KEYS, isOfMessage: true }, settings);
   const { current, ownName, name, id, ref, notice, consent, author } = settings;
   const given = [ownName, name, id, ref, current ? "current" : undefined].filter((it) => it !== undefined);

@@ -1,23 +1,22 @@
-// The state behind `useConversation`: a conversation's view, and the messages that wait to be stored in it.
+// The state behind `useConversation`: the conversation of whoever is signed in, and their unsent messages.
+import { differ, type Person } from "../calls/actor.js";
+import type { Pool } from "../calls/pool.js";
 import { newRequestId } from "../calls/requests.js";
-import { fromThrown } from "../calls/status.js";
-import type { Client } from "../client.js";
+import { type Client, poolOf } from "../client.js";
 import type { EunoeError } from "../error.js";
+import { outboxOf, type PendingMessage } from "../hook/outbox.js";
+import { whoIsSignedIn } from "../hook/person.js";
+import { persist, RETRY_MS, sleep } from "../hook/retry.js";
+import { Unclaimed } from "../hook/unclaimed.js";
+import { type Agreement, type LiveConversationOptions, STARTING, statusAfter, Visit } from "../hook/visit.js";
+import { warn } from "../warn.js";
 import type { OpenConversation } from "./conversation.js";
 import { type ConversationView, Handlers } from "./events.js";
 import type { ConnectionState } from "./hub.js";
-import type { ConversationOptions } from "./open.js";
-import type { Draft } from "./sender.js";
+import type { PlainMessage } from "./plain.js";
+import { type Draft, draftOf } from "./sender.js";
 
-const OPEN_RETRY_MS = 2_000;
-const LOADING: ConversationView = { state: "loading", messages: [], hasOlder: false };
-
-/** A message that is not in `messages` yet. */
-export interface PendingMessage extends Draft {
-  requestId: string;
-  /** Why sending it has failed. It may still be stored. The later ones wait for `retry` or `discard`. */
-  error?: EunoeError | undefined;
-}
+let hasWarnedOfConsent = false;
 
 /** The result of `useConversation`. */
 export interface LiveConversation extends ConversationView {
@@ -28,118 +27,169 @@ export interface LiveConversation extends ConversationView {
   error: EunoeError | undefined;
   /** Oldest first. At most one has failed. */
   pending: readonly PendingMessage[];
-  send: (message: string | Draft) => void;
+  send(this: void, message: string | Draft | PlainMessage): void;
   /** Sends the failed message again. It is stored at most once. */
   retry: () => void;
   /** Removes the failed message. */
   discard: () => void;
   loadOlder: () => Promise<void>;
-  /** Opens the conversation again. With `current`, that starts a new one after it has ended. */
-  reopen: () => void;
+  /**
+   * Opens the conversation again, for whoever is signed in. With `current`, that starts a new one after it has ended.
+   * It first records a consent that the person has just given, even after a withdrawal.
+   */
+  reopen: { (agreement: Agreement): void; (): void };
 }
 
 export class Store {
   readonly #subscribers = new Handlers<undefined>();
-  /** The sequence number of each pending message that is stored, by its request id. */
-  readonly #stored = new Map<string, number>();
-  #isOpening = false;
-  #isSending = false;
-  #state: LiveConversation = {
-    ...LOADING,
-    conversation: undefined,
-    connection: "connecting",
-    error: undefined,
-    pending: [],
+  readonly #pool: Pool | undefined;
+  /** It exists once the person is known, and outlasts an unmount for the sake of a late `send`. */
+  #visit: Visit | undefined;
+  /** Ends the search for the person. */
+  #search: AbortController | undefined;
+  /** The status, messages and consent from before the person is known. */
+  #status = STARTING;
+  readonly #unclaimed: Unclaimed;
+  #agreement: Agreement | undefined;
+  #wasMounted = false;
+  #state: LiveConversation;
+
+  readonly #actions = {
     send: (message) => {
-      const draft = typeof message === "string" ? { text: message } : message;
-      this.#set({ pending: [...this.#state.pending, { ...draft, requestId: draft.requestId ?? newRequestId() }] });
-      void this.#flush();
+      const draft = draftOf(message);
+      const pending = { ...draft, requestId: draft.requestId || newRequestId() };
+      if (this.#visit) {
+        this.#visit.outbox.add(pending);
+        return this.#visit.outbox.retry(isOwn);
+      }
+      this.#unclaimed.add(pending);
+      if (this.#wasMounted && this.#subscribers.size === 0) this.#handOver();
+      this.#publish();
     },
-    retry: () => void this.#flush(),
-    discard: () => {
-      this.#set({ pending: this.#state.pending.filter(({ error }) => error === undefined) });
-      void this.#flush();
-    },
+    retry: () => this.#visit?.outbox.retry(),
+    discard: () => this.#visit?.outbox.discard(),
     loadOlder: async () => (this.#state.hasOlder ? this.#state.conversation?.loadOlder() : undefined),
-    reopen: () => {
-      this.#state.conversation?.stop();
-      const pending = this.#state.pending.filter(({ requestId }) => !this.#stored.delete(requestId));
-      this.#set({ ...LOADING, conversation: undefined, connection: "connecting", error: undefined, pending });
-      void this.#open();
+    reopen: (argument?: Partial<Agreement> | null) => {
+      if (this.#wasMounted && this.#subscribers.size === 0) return;
+      // A click's event has no consent.
+      if (argument?.consent) this.#agreement = { notice: argument.notice, consent: argument.consent };
+      if (this.#visit) this.#enter(this.#visit.person, { retriesAll: true });
+      else if (this.#status.error) this.#identify();
     },
-  };
+  } satisfies Partial<LiveConversation>;
 
   constructor(
     private readonly client: Client,
-    private readonly settings: ConversationOptions | undefined,
-  ) {}
+    private settings: LiveConversationOptions | undefined,
+  ) {
+    this.#pool = poolOf(client);
+    this.#unclaimed = new Unclaimed(this.#pool?.tokens);
+    this.#state = this.#snapshot();
+    if (settings?.consent === undefined || hasWarnedOfConsent) return;
+    hasWarnedOfConsent = true;
+    warn("the option consent of useConversation is deprecated; call reopen({ consent }) when the person agrees");
+  }
 
   readonly get = (): LiveConversation => this.#state;
 
   readonly subscribe = (onChange: () => void): (() => void) => {
-    const [remove, { conversation }] = [this.#subscribers.add(onChange), this.#state];
-    if (conversation === undefined) void this.#open();
-    else if (this.#subscribers.size === 1) this.#follow(conversation);
+    const remove = this.#subscribers.add(onChange);
+    if (this.#subscribers.size === 1) {
+      this.#wasMounted = true;
+      this.#unclaimed.noteMount();
+      this.#pool?.tokens?.watchers.add(this.#onPerson);
+      this.#identify();
+    }
     return () => {
       remove();
-      if (this.#subscribers.size === 0) this.#state.conversation?.stop();
+      if (this.#subscribers.size === 0) this.#unmount();
     };
   };
 
-  async #open(): Promise<void> {
-    if (this.#isOpening || this.settings === undefined) return;
-    this.#isOpening = true;
-    while (this.#subscribers.size > 0 && !this.#state.conversation && !this.#state.error) {
-      try {
-        const conversation = await this.client.conversation(this.settings);
-        this.#set({ conversation });
-        if (this.#subscribers.size > 0) this.#follow(conversation);
-        void this.#flush();
-      } catch (thrown) {
-        const error = fromThrown(thrown);
-        this.#set(error.retryable ? { connection: "offline" } : { state: "gone", connection: "stopped", error });
-        if (error.retryable) await new Promise((resolve) => setTimeout(resolve, OPEN_RETRY_MS));
-      }
-    }
-    this.#isOpening = false;
+  #unmount(): void {
+    this.#pool?.tokens?.watchers.delete(this.#onPerson);
+    this.#search?.abort();
+    this.#visit?.stop();
+    this.#status = STARTING;
+    if (this.#agreement) warn("a consent is not recorded, because no token has shown who gave it");
+    this.#agreement = undefined;
+    this.#handOver();
+    this.#publish();
   }
 
-  #follow(conversation: OpenConversation): void {
-    conversation.on("connection", (connection) => this.#set({ connection }));
-    conversation.on("error", (error) => error.retryable || this.#set({ error }));
-    conversation.on("view", (view) => this.#set(view));
-  }
-
-  async #flush(): Promise<void> {
-    if (this.#isSending) return;
-    this.#isSending = true;
-    for (;;) {
-      const { conversation, pending } = this.#state;
-      const next = pending.find(({ requestId }) => !this.#stored.has(requestId));
-      if (conversation === undefined || next === undefined) break;
-      const mark = (error?: EunoeError): void =>
-        this.#set({ pending: this.#state.pending.map((it) => (it.requestId === next.requestId ? { ...it, error } : it)) });
-      mark();
-      try {
-        const draft: PendingMessage = { ...next, error: undefined };
-        this.#stored.set(next.requestId, (await conversation.send(draft)).seq);
-        this.#set({});
-      } catch (thrown) {
-        mark(fromThrown(thrown));
-        break;
-      }
-    }
-    this.#isSending = false;
-  }
-
-  #set(change: Partial<LiveConversation>): void {
-    const state = { ...this.#state, ...change };
-    const shown = state.state === "gone" ? Infinity : (state.messages.at(-1)?.seq ?? 0);
-    const isShown = ({ requestId }: PendingMessage): boolean => {
-      const seq = this.#stored.get(requestId);
-      return seq !== undefined && seq <= shown && this.#stored.delete(requestId);
+  /** Shows nothing until the token function has said who is signed in. */
+  #identify(delayMs = 0): void {
+    const pool = this.#pool;
+    if (this.settings === undefined) return;
+    this.#leave();
+    if (!pool?.tokens?.canChange) return this.#enter(pool?.tokens?.person);
+    const { signal } = (this.#search = new AbortController());
+    const search = async (): Promise<void> => {
+      if (delayMs > 0) await sleep(delayMs, signal);
+      const person = await whoIsSignedIn(this.client, pool, signal);
+      if (!signal.aborted) this.#enter(person);
     };
-    this.#state = { ...state, pending: state.pending.filter((it) => !isShown(it)) };
+    const report = (error: EunoeError): void => {
+      this.#status = { ...this.#status, ...statusAfter(error) };
+      this.#publish();
+    };
+    void persist(search, report, signal);
+    this.#publish();
+  }
+
+  readonly #onPerson = (person: Person): void => {
+    if (!this.#visit || !this.settings || !differ(this.#visit.person, person)) return;
+    // The consent was the previous person's.
+    this.settings = { ...this.settings, consent: undefined };
+    // A function that names a new person each time must not be asked in a tight loop.
+    if (this.#visit.view.state === "loading") this.#identify(RETRY_MS);
+    else this.#enter(person);
+  };
+
+  #leave(): void {
+    const visit = this.#visit;
+    this.#visit = undefined;
+    this.#status = STARTING;
+    visit?.stop();
+  }
+
+  #enter(person: Person | undefined, { retriesAll = false } = {}): void {
+    if (this.settings === undefined) return;
+    this.#leave();
+    const visit = new Visit(this.client, this.settings, person, () => this.#publish());
+    const agreement = this.#agreement;
+    this.#agreement = undefined;
+    if (retriesAll || visit.outbox.readers.size === 0) visit.outbox.conversation = undefined;
+    // A message that a node has refused waits for the person's decision.
+    visit.outbox.retry((error) => (retriesAll ? isOwn(error) : error.retryable));
+    for (const message of this.#unclaimed.claim(person)) visit.outbox.add(message);
+    this.#visit = visit;
+    visit.start(agreement);
+  }
+
+  /** Puts the messages of an unknown person in their outbox, once it is known whose that is. */
+  #handOver(): void {
+    const { client, settings } = this;
+    if (settings === undefined) return this.#unclaimed.drop();
+    this.#unclaimed.claimLater((person, messages) => {
+      for (const message of messages) outboxOf(client, person, settings).add(message);
+    });
+  }
+
+  #snapshot(): LiveConversation {
+    const visit = this.#subscribers.size > 0 ? this.#visit : undefined;
+    const { view, conversation, connection, error } = visit ?? this.#status;
+    const shown = visit?.outbox.shownTo(visit) ?? { pending: this.#unclaimed.messages };
+    return { ...view, ...shown, conversation, connection, error, ...this.#actions };
+  }
+
+  #publish(): void {
+    this.#state = this.#snapshot();
     this.#subscribers.emit(undefined);
   }
+}
+
+/** A message that has met another person's token may be theirs, so only `retry` sends it. */
+function isOwn({ reason }: EunoeError): boolean {
+  return reason !== "PERSON_CHANGED";
 }
