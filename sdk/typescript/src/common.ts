@@ -1,6 +1,7 @@
 // What both entry points export. The other generated types are in @eunoe/client/proto/*.
 export { timestampDate, timestampFromDate } from "@bufbuild/protobuf/wkt";
 
+export { type CachedToken, cachedToken } from "./calls/cached-token.js";
 export { newRequestId } from "./calls/requests.js";
 export type { CallOptions, Timeouts } from "./calls/settings.js";
 export type { TokenSource } from "./calls/tokens.js";

@@ -69,6 +69,15 @@ test("a consent whose answer is lost does not undo a withdrawal when it is retri
   assert.equal(await stateOf("v/retry"), "WITHDRAWN");
 });
 
+test("an erased visitor's current chat is a new one, with a new consent", async () => {
+  const open = () => platform.conversation({ ...load, author: sdk.visitor("v/erased") });
+  const first = await open();
+  const { erasureId } = await first.erase({ urgent: true });
+  await platform.erasures.waitFor({ erasureId }, sdk.ErasureState.DESTROYED);
+  assert.notEqual((await open()).id, first.id);
+  assert.equal(await stateOf("v/erased"), "CONSENTED");
+});
+
 test("an own name is one conversation for each visitor, by the rule that the SDKs share", async () => {
   const open = (subject: string) => platform.conversation({ purpose, ownName: "help 🪁", author: sdk.visitor(subject) });
   const { id } = await open("v/1");

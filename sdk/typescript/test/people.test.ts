@@ -106,3 +106,20 @@ test("an object with an author outlasts a change of the platform's token", async
   await chat.send("Hi");
   assert.equal((await view(({ messages }) => messages.length === 1)).state, "open");
 });
+
+test("a cached token is kept, unless it is junk, about to expire, rejected or forgotten", async () => {
+  const short = sign({ role: "subject", subject: "ida", ttlSeconds: 20 });
+  const forged = `${tokenOf("ida")}AAAA`;
+  const answers = ["Error", short, forged, tokenOf("ida"), tokenOf("ida"), tokenOf("jan")];
+  const token = sdk.cachedToken(() => answers.shift()!);
+  assert.deepEqual([await token(), await token(), await token(), await token()], ["Error", short, forged, forged]);
+  const client = await connectPage(token);
+  await client.consents.getNotice({ notice: "chat" });
+  await client.consents.getNotice({ notice: "chat" });
+  assert.equal(answers.length, 2);
+  const next = answers[1];
+  token.forget();
+  const asking = token();
+  token.forget();
+  assert.equal(await asking, next);
+});

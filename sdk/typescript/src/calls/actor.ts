@@ -38,15 +38,18 @@ export function differ(first: Person | undefined, second: Person | undefined): b
   return first !== undefined && second !== undefined && first !== second;
 }
 
-/** Decodes a token without verifying it. */
-export function personOf(token: string): Person | undefined {
+/** Decodes a token without verifying it. Junk has no claims. */
+export function claimsOf(token: string): Record<string, unknown> {
   try {
-    const claims = new TextDecoder().decode(base64Decode(token.split(".")[1] ?? ""));
-    const { iss, sub } = JSON.parse(claims) as Record<string, unknown>;
-    return iss === undefined && sub === undefined ? undefined : JSON.stringify([iss, sub]);
+    return { ...(JSON.parse(new TextDecoder().decode(base64Decode(token.split(".")[1] ?? ""))) as object) };
   } catch {
-    return undefined;
+    return {};
   }
+}
+
+export function personOf(token: string): Person | undefined {
+  const { iss, sub } = claimsOf(token);
+  return iss === undefined && sub === undefined ? undefined : JSON.stringify([iss, sub]);
 }
 
 /** Returns the claim `sub`, which is the person's reference unless the nodes are configured to use another claim. */

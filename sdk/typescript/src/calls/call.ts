@@ -254,6 +254,7 @@ export class Call {
     const { tokens } = this.#pool;
     if (tokens === undefined || this.#hasRenewed) return false;
     this.#hasRenewed = true;
+    tokens.reject(this.#token);
     try {
       const token = await this.#awaitToken(tokens);
       if (token !== this.#token) this.#renewed = token;

@@ -1,11 +1,12 @@
 import { badContext, EunoeError } from "../error.js";
 import { type Person, personOf } from "./actor.js";
+import { REJECT } from "./cached-token.js";
 
 const TOKEN_BYTES_MAX = 12_288;
 
 /**
  * A JWT from the cluster's issuer, or a function that returns the one of whoever is signed in. The function is
- * called for every call and every connection of a stream, so it should cache its token until that nearly expires.
+ * called for every call and every connection of a stream, so wrap one that fetches in `cachedToken`.
  */
 export type TokenSource = string | (() => string | Promise<string>);
 
@@ -49,6 +50,11 @@ export class Tokens {
     );
     this.asking = asking;
     return asking;
+  }
+
+  /** Tells a function from `cachedToken` that a node has rejected a token. */
+  reject(token: string | undefined): void {
+    (this.#source as { [REJECT]?: (token: string | undefined) => void })[REJECT]?.(token);
   }
 
   /** Counts an ask as failed, so that the next `get` asks again. */

@@ -10,7 +10,7 @@ import { byId, byRef } from "../input.js";
 import { type Consent, type ConsentFields, consentFields, onlyUndecided, recordChoices } from "./consent.js";
 import { entriesOf } from "./summaries.js";
 
-const KEYS = ["purpose", "current", "ownName", "name", "id", "ref", "title", "notice", "consent", "author"];
+export const CONVERSATION_KEYS = ["purpose", "current", "ownName", "name", "id", "ref", "title", "notice", "consent", "author"];
 
 /** Marks options that are used without the person's action, so that their consent changes no decision. */
 export const UNPROMPTED = Symbol("unprompted");
@@ -79,7 +79,7 @@ export async function findOrCreate(
 }
 
 export function checkSettings(settings: ConversationOptions): void {
-  checkKeys({ name: "the conversation's options", keys: KEYS, isOfMessage: true }, settings);
+  checkKeys({ name: "the conversation's options", keys: CONVERSATION_KEYS, isOfMessage: true }, settings);
   const { current, ownName, name, id, ref, notice, consent, author } = settings;
   const given = [ownName, name, id, ref, current ? "current" : undefined].filter((it) => it !== undefined);
   if (given.length !== 1 || !given[0]) {
