@@ -138,13 +138,31 @@ test("the widget reconnects, and stores a message once although its response was
   await startChat(shop, "Emil");
   // The SDK retries, so every response is lost until it gives up.
   await shop.route("**/AppendMessage", (route) => route.fetch().then(() => route.abort()));
+  await send(shop, "Found by its request id");
+  await expect(shop.getByText("Sending")).toHaveCount(0);
+  await shop.route("**/GetMessage", (route) => route.abort());
   await submit(shop, "Only once, please");
   await expect(shop.getByRole("alert")).toContainText("may not have been sent");
   await audit(shop, "widget-unsent");
-  await shop.unrouteAll({ behavior: "wait" });
+  await expect(bubbles(shop)).toHaveText(["Found by its request id"]);
+  await shop.unroute("**/AppendMessage");
   await button(shop, "Send again").click();
   await send(shop, "Thank you");
-  await expect(bubbles(shop)).toHaveText(["Only once, please", "Thank you"]);
+  await expect(bubbles(shop)).toHaveText(["Found by its request id", "Only once, please", "Thank you"]);
+});
+
+test("a message that the closing overtakes is shown as unsent", async ({ stack, open }) => {
+  const shop = await open(stack.shopUrl);
+  const chatId = await meet(shop, await open(stack.deskUrl("Alex")), "Edda");
+  await shop.route("**/AppendMessage", async (route) => {
+    await stack.eunoe("conversation", "close", "--id", chatId);
+    await route.continue();
+  });
+  await submit(shop, "One more thing");
+  await expect(shop.getByText("This chat has ended")).toBeVisible();
+  await expect(shop.getByRole("alert")).toContainText("One more thing");
+  await button(shop, "Discard").click();
+  await expect(shop.getByRole("alert")).toHaveCount(0);
 });
 
 test("a redaction and the end of a chat reach both screens", async ({ stack, open }) => {

@@ -1,5 +1,5 @@
 // A message's file: a button that downloads it, and a preview if it is a picture.
-import type { OpenConversation, PlainPart } from "@eunoe/client/browser";
+import type { OpenConversation, PlainAttachment } from "@eunoe/client/browser";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 
@@ -13,7 +13,7 @@ const RASTER_TYPES = ["image/avif", "image/gif", "image/jpeg", "image/png", "ima
 
 interface Props {
   conversation: OpenConversation;
-  file: PlainPart & { type: "attachment" };
+  file: PlainAttachment;
 }
 
 export function AttachedFile(props: Props): VNode {
@@ -38,7 +38,7 @@ function Preview({ conversation, file }: Props): VNode | null {
   const [isBroken, setBroken] = useState(false);
   const { refusal } = useLive(
     async (signal) => {
-      const blob = new Blob([await conversation.download(file.id, { signal })], { type: file.contentType });
+      const blob = await conversation.download(file, { signal });
       signal.throwIfAborted();
       const created = URL.createObjectURL(blob);
       // The page keeps no copy of an erased picture.

@@ -114,7 +114,8 @@ function PickedFile({ file, onRemove }: { file: File; onRemove: () => void }): V
   );
 }
 
-function Delivery({ pending, retry, discard }: Chat): VNode | null {
+/** The messages that are not stored yet. It stays when the chat ends, so that none is lost unnoticed. */
+export function Delivery({ pending, retry, discard }: Chat): VNode | null {
   const failed = pending.find(({ error }) => error);
   if (pending.length === 0) return null;
   if (failed === undefined) {

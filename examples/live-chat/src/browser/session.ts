@@ -1,5 +1,5 @@
 // A page gets its person's token from the back end, and makes every other call to Eunoe's nodes.
-import { type Client, connect, EunoeError } from "@eunoe/client/browser";
+import { cachedToken, type Client, connect, EunoeError } from "@eunoe/client/browser";
 
 import type { Grant } from "../settings.js";
 
@@ -12,7 +12,9 @@ export interface Session {
 
 export async function openSession(key: string): Promise<Session> {
   const { tenant, endpoints, subject, consoleOrigin } = await fetchGrant(key);
-  const client = connect({ tenant, endpoints, token: async () => (await fetchGrant(key)).token });
+  // A session belongs to one key, so it never has to forget its token.
+  const token = cachedToken(async () => (await fetchGrant(key)).token);
+  const client = connect({ tenant, endpoints, token });
   return { subject, client, consoleOrigin };
 }
 

@@ -66,10 +66,11 @@ export function Transcript({ empty, ...source }: Source & { empty: string }): VN
 }
 
 function Entry({ message, chat: { conversation }, ...source }: Source & { message: PlainMessage }): VNode {
-  const { text, parts } = message;
+  const { text, attachments } = message;
   if (isEvent(message)) return <p class="event">{text}</p>;
   const author = message.author.subject;
-  const [isOwn, rating] = [author === source.session.subject, ratingOf(message)];
+  const isOwn = author === source.session.subject;
+  const rating = ratingOf(message);
   return (
     <div class={`message${isOwn ? " own" : ""}${message.private ? " note" : ""}`}>
       <p class="byline">
@@ -78,8 +79,7 @@ function Entry({ message, chat: { conversation }, ...source }: Source & { messag
       </p>
       <div class="bubble">
         {text && <LinkedText text={text} />}
-        {conversation &&
-          parts.map((it) => it.type === "attachment" && <AttachedFile key={it.id} file={it} {...{ conversation }} />)}
+        {conversation && attachments?.map((it) => <AttachedFile key={it.id} file={it} conversation={conversation} />)}
         {MISSING[message.state] && <em>{MISSING[message.state]}</em>}
       </div>
       {rating && <p class="byline">Rated: {rating.label}</p>}

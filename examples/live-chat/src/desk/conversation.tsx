@@ -1,10 +1,10 @@
 // The chat that the agent has open.
-import { agent, byId, newRequestId, text } from "@eunoe/client/browser";
+import { agent, byId, newRequestId, type OpenConversation } from "@eunoe/client/browser";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 
 import { useChat } from "../browser/chat.js";
-import { Composer } from "../browser/composer.js";
+import { Composer, Delivery } from "../browser/composer.js";
 import { Confirmation, Icon, Problem, ViewHeading } from "../browser/elements.js";
 import type { Session } from "../browser/session.js";
 import { OFFLINE, useLive } from "../browser/tasks.js";
@@ -47,8 +47,15 @@ export function Conversation({
       <Transcript session={session} chat={chat} nameOf={nameOf} empty="No messages yet." />
       <Problem text={chat.connection === "offline" && OFFLINE} />
       {chat.state === "open" && <Composer {...source} chat={chat} author={agent(session.subject)} />}
-      {chat.state === "closed" && <p class="composer ended">This chat is closed.</p>}
-      {asked === "handOver" && <HandOver {...source} onDone={onLeave} onClose={() => ask(undefined)} />}
+      {chat.state === "closed" && (
+        <div class="composer ended">
+          <p>This chat is closed.</p>
+          <Delivery {...chat} />
+        </div>
+      )}
+      {asked === "handOver" && chat.conversation && (
+        <HandOver session={session} conversation={chat.conversation} onDone={onLeave} onClose={() => ask(undefined)} />
+      )}
       {asked === "close" && (
         <Confirmation title="Close this chat?" verb="Close chat" onConfirm={close} onClose={() => ask(undefined)}>
           <p>It accepts no more messages. The visitor can start a new chat.</p>
@@ -68,12 +75,14 @@ export function Gone({ onLeave }: { onLeave: () => void }): VNode {
   );
 }
 
-function HandOver({
-  session,
-  chatId,
-  onDone,
-  onClose,
-}: Source & { onDone: () => void; onClose: () => void }): VNode {
+interface HandOverProps {
+  session: Session;
+  conversation: OpenConversation;
+  onDone: () => void;
+  onClose: () => void;
+}
+
+function HandOver({ session, conversation, onDone, onClose }: HandOverProps): VNode {
   const colleagues = AGENTS.filter(({ subject }) => subject !== session.subject);
   const [choice, choose] = useState(() => ({
     to: String(colleagues[0]?.subject),
@@ -81,14 +90,11 @@ function HandOver({
   }));
   const handOver = async (): Promise<void> => {
     const { client, subject } = session;
-    const event = { contentType: EVENT_TYPE, value: new TextEncoder().encode("transfer") };
-    const parts = [
-      { content: { case: "data" as const, value: event } },
-      text(`${agentName(subject)} handed the chat over to ${agentName(choice.to)}`),
-    ];
+    const event = { type: "data", contentType: EVENT_TYPE, base64: btoa("transfer") } as const;
+    const text = `${agentName(subject)} handed the chat over to ${agentName(choice.to)}`;
     // The event is first, because the agent can write only until the assignment removes them.
-    await client.chat.append({ conversationId: chatId, requestId: choice.requestId, purpose, parts });
-    const chat = { conversation: byId(chatId), purpose };
+    await conversation.send({ text, parts: [event], requestId: choice.requestId });
+    const chat = { conversation: byId(conversation.id), purpose };
     await client.desk.assignConversation({ ...chat, assignee: choice.to, removePrevious: true });
     onDone();
   };

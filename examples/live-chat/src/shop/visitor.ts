@@ -1,6 +1,6 @@
 // What Eunoe knows about the visitor, and the calls by which they exercise their rights with their own token.
 import { toJson } from "@bufbuild/protobuf";
-import { ConsentMethod, ErasureReason, EunoeError } from "@eunoe/client/browser";
+import { ErasureReason, EunoeError } from "@eunoe/client/browser";
 import { ExportSubjectResponseSchema, type GetNoticeResponse, PurposeState } from "@eunoe/client/browser";
 
 import { save } from "../browser/files.js";
@@ -52,12 +52,10 @@ async function findOpenChat({ client }: Session): Promise<string | undefined> {
 
 /** Records the consent to the version of the notice that is on the screen, and starts a chat. */
 export async function consentAndStart(visitor: Visitor, name: string): Promise<Visitor> {
-  const { client, subject } = visitor.session;
-  const version = visitor.notice.notice?.version;
+  const { client } = visitor.session;
+  const noticeVersion = visitor.notice.notice?.version;
   keepKey(visitor.key);
-  await client.consents.recordNoticeShown({ subject, notice, version });
-  const method = ConsentMethod.CHECKBOX;
-  await client.consents.recordConsent({ subject, purpose, notice, noticeVersion: version, method });
+  await client.consent({ notice, noticeVersion, purposes: [purpose], method: "checkbox" });
   // The title is erased with the visitor, so it can hold their name.
   const chat = await client.conversation({ purpose, current: true, title: name.trim() });
   return { ...visitor, consent: "given", chatId: chat.id };

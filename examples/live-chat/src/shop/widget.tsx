@@ -4,7 +4,7 @@ import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 
 import { type Chat, isEvent, useChat } from "../browser/chat.js";
-import { Composer } from "../browser/composer.js";
+import { Composer, Delivery } from "../browser/composer.js";
 import { Icon, Problem, Unread, useUnreadInTitle } from "../browser/elements.js";
 import { Rating } from "../browser/rating.js";
 import type { Session } from "../browser/session.js";
@@ -97,7 +97,7 @@ function Panel({ onClose, ...attention }: Attention & { onClose: () => void }): 
       {visitor?.erasure && <Receipt session={visitor.session} erasure={visitor.erasure} onDone={finish} />}
       {hasData && showsPrivacy && <Privacy visitor={visitor} onChange={setVisitor} />}
       {visitor && !visitor.erasure && (
-        // The chat stays mounted behind the privacy panel, so that unsent messages are kept.
+        // The chat stays mounted behind the privacy panel, so that a draft is kept.
         <div class="chat" hidden={showsPrivacy}>
           {visitor.chatId === undefined ? (
             <Welcome visitor={visitor} onChange={setVisitor} />
@@ -133,6 +133,7 @@ function Conversation({
       {(chat.state === "closed" || chat.state === "gone") && (
         <div class="composer ended">
           <p role="status">This chat has ended.</p>
+          <Delivery {...chat} />
           <Rating chat={chat} />
           <button onClick={onRestart}>Start a new chat</button>
         </div>
