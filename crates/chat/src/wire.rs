@@ -25,6 +25,28 @@ pub fn required(field: &str, value: &str, max: usize) -> ApiResult<()> {
     }
 }
 
+/// The error for an enum's value that is missing or unknown. It lists the others by `name`, which is the enum's
+/// `as_str_name`.
+pub fn unknown_value<E: TryFrom<i32>>(field: &str, name: fn(&E) -> &'static str) -> ApiError {
+    unknown_value_except(field, name, &[])
+}
+
+/// Like [`unknown_value`], for a field that does not accept some of its enum's values.
+pub fn unknown_value_except<E: TryFrom<i32>>(
+    field: &str,
+    name: fn(&E) -> &'static str,
+    refused: &[E],
+) -> ApiError {
+    let values = (1..=i32::from(u8::MAX)).filter_map(|number| E::try_from(number).ok());
+    let allowed = values
+        .map(|value| name(&value))
+        .filter(|value| refused.iter().all(|it| name(it) != *value));
+    ApiError::invalid(
+        field,
+        format!("must be one of {}", Vec::from_iter(allowed).join(", ")),
+    )
+}
+
 /// 32 lower-case hex digits.
 pub fn id16(field: &str, value: &str) -> ApiResult<[u8; 16]> {
     let id = parse_hex(value).filter(|_| !value.bytes().any(|digit| digit.is_ascii_uppercase()));

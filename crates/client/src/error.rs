@@ -270,7 +270,7 @@ impl ClientError {
                 Some(_) | None => retry_of(class, outcome, retry_delay(details)),
             },
             outcome,
-            message: message.to_owned().into(),
+            message: without_field(message, details).to_owned().into(),
             is_from_node: true,
         }
     }
@@ -324,6 +324,12 @@ fn field_of(details: &ErrorDetails) -> Option<String> {
         .field_violations
         .first()
         .map(|violation| violation.field.clone())
+}
+
+/// A node starts its message with the field, which the error has separately.
+fn without_field<'a>(message: &'a str, details: &ErrorDetails) -> &'a str {
+    let rest = field_of(details).and_then(|field| message.strip_prefix(&format!("{field}: ")));
+    rest.unwrap_or(message)
 }
 
 fn retry_of(code: ErrorCode, outcome: Outcome, delay: Option<Duration>) -> Retry {
@@ -447,13 +453,12 @@ mod tests {
     fn a_refused_field_is_named() {
         let mut details = ErrorDetails::with_error_info("TOO_LONG", DOMAIN, HashMap::new());
         details.add_bad_request_violation("message.parts[1].text", "longer than 256 KiB");
-        let error = ClientError::from(Status::with_error_details(
-            Code::InvalidArgument,
-            "too long",
-            details,
-        ));
-        assert_eq!(error.field.as_deref(), Some("message.parts[1].text"));
-        assert_eq!(error.to_string(), "TOO_LONG (message.parts[1].text): too long");
+        for message in ["too long", "message.parts[1].text: too long"] {
+            let status = Status::with_error_details(Code::InvalidArgument, message, details.clone());
+            let error = ClientError::from(status);
+            assert_eq!(error.field.as_deref(), Some("message.parts[1].text"));
+            assert_eq!(error.to_string(), "TOO_LONG (message.parts[1].text): too long");
+        }
     }
 
     #[test]

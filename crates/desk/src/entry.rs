@@ -11,7 +11,7 @@ use eunoe_chat::messaging::{ConversationView, page_size};
 use eunoe_chat::storage::cache::CachedConversation;
 use eunoe_chat::storage::content::PartContent;
 use eunoe_chat::storage::naming::marker_name;
-use eunoe_chat::wire::bounded;
+use eunoe_chat::wire::{bounded, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{ConversationState, OlderMessages, ParticipantKind, Viewer};
 use eunoe_keyring::Tenant;
@@ -79,7 +79,7 @@ impl Inbox {
         )?;
         bounded("filter.label", &filter.label, 0, NAME_BYTES_MAX)?;
         if State::try_from(filter.state).is_err() {
-            return Err(ApiError::invalid("filter.state", "must be a known state"));
+            return Err(unknown_value("filter.state", State::as_str_name));
         }
         if filter.unassigned && !filter.assignee.is_empty() {
             return Err(ApiError::invalid(

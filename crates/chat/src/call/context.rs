@@ -80,7 +80,12 @@ impl CallContext {
         // Another node may have just created its keys.
         self.keys.barrier().await?;
         let tenant = self.keys.known_tenant(id)?;
-        tenant.ok_or_else(|| ApiError::not_found("tenant", "no such tenant"))
+        tenant.ok_or_else(|| {
+            ApiError::not_found(
+                "tenant",
+                "no such tenant; its first conversation or policy creates it",
+            )
+        })
     }
 
     /// Passes the barriers of a conversation's group and of the control group in parallel. Nothing is

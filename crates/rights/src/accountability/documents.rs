@@ -2,7 +2,7 @@
 
 use eunoe_chat::call::random_id;
 use eunoe_chat::records::{self, retry_conflicts, unchanged};
-use eunoe_chat::wire::{bounded, id16, optional_time, required, stored_time};
+use eunoe_chat::wire::{bounded, id16, optional_time, required, stored_time, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{RightsAction, WriteRecords};
 use eunoe_core::placement::Site;
@@ -57,7 +57,7 @@ fn with_validity(document: Document, now: TimeMs) -> Document {
 fn validated(given: &Document, policy: Option<&ProcessingPolicy>) -> ApiResult<Document> {
     let kind = given.kind();
     if kind == DocumentKind::Unspecified {
-        return Err(ApiError::invalid("kind", "must be a known kind"));
+        return Err(unknown_value("kind", DocumentKind::as_str_name));
     }
     required("title", &given.title, LINE_BYTES_MAX)?;
     bounded(

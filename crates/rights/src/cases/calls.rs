@@ -4,7 +4,7 @@ use eunoe_chat::gate::subject::{ID_BYTES, Subject, TEXT_BYTES_MAX};
 use eunoe_chat::page_token::{decode_token, encode_token};
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::{Reach, Waiting};
-use eunoe_chat::wire::{self, bounded, page_size, stored_time, timestamp};
+use eunoe_chat::wire::{self, bounded, page_size, stored_time, timestamp, unknown_value_except};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
 use eunoe_core::record::{Collection, RecordName};
@@ -33,12 +33,11 @@ const OWN_CASES_MAX: usize = 100;
 const CLOCK_SKEW_MS: u64 = 5 * 60_000;
 
 fn check_kind_and_note(request: &OpenCaseRequest) -> ApiResult<()> {
-    if matches!(
-        request.kind(),
-        CaseKind::Unspecified | CaseKind::Objection | CaseKind::Review
-    ) {
-        let rule = "must be a known kind; an objection or a review opens its own case";
-        return Err(ApiError::invalid("kind", rule));
+    let opened_elsewhere = [CaseKind::Objection, CaseKind::Review];
+    if request.kind() == CaseKind::Unspecified || opened_elsewhere.contains(&request.kind()) {
+        let mut error = unknown_value_except("kind", CaseKind::as_str_name, &opened_elsewhere);
+        error.message += "; an objection or a review opens its own case";
+        return Err(error);
     }
     bounded("note", &request.note, 0, TEXT_BYTES_MAX)
 }

@@ -6,7 +6,7 @@ use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::Reach;
-use eunoe_chat::wire::id16;
+use eunoe_chat::wire::{id16, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
 use eunoe_proto::record::{CaseSteps, StoredStep};
@@ -105,7 +105,7 @@ impl CaseService {
         caller: &Caller,
     ) -> ApiResult<ConfirmIdentityResponse> {
         if request.method() == IdentityMethod::Unspecified {
-            return Err(ApiError::invalid("method", "must be a known method"));
+            return Err(unknown_value("method", IdentityMethod::as_str_name));
         }
         let tenant = self.context.start_call(tenant_id).await?;
         self.context.records().require(Capability::CaseDetails).await?;

@@ -2,7 +2,7 @@
 
 use eunoe_chat::gate::permit::is_paused;
 use eunoe_chat::records::{retry_conflicts, unchanged};
-use eunoe_chat::wire::{bounded, stored_time};
+use eunoe_chat::wire::{bounded, stored_time, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::clock::TOLERANCE_MS;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
@@ -256,7 +256,7 @@ impl PolicyService {
     ) -> ApiResult<PutReferenceRuleResponse> {
         let rule = request.rule();
         if rule == ReferenceRule::Unspecified {
-            return Err(ApiError::invalid("rule", "must be a known rule"));
+            return Err(unknown_value("rule", ReferenceRule::as_str_name));
         }
         self.context.tenant(tenant).await?;
         retry_conflicts(|| self.try_put_reference_rule(tenant, rule)).await?;

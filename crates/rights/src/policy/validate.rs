@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use eunoe_chat::wire::{bounded, required};
+use eunoe_chat::wire::{bounded, required, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::placement::Country;
 use eunoe_proto::policy::{
@@ -145,10 +145,7 @@ fn controller(controller: &Controller) -> ApiResult<()> {
 fn purpose(purpose: &Purpose, recipients: &BTreeSet<&str>) -> ApiResult<()> {
     required("description", &purpose.description, LINE_BYTES_MAX)?;
     if purpose.basis() == LegalBasis::Unspecified {
-        return Err(ApiError::invalid(
-            "basis",
-            "must be a legal basis of GDPR Art. 6(1)",
-        ));
+        return Err(unknown_value("basis", LegalBasis::as_str_name));
     }
     if (purpose.marketing || purpose.tracking) && purpose.basis() != LegalBasis::Consent {
         return Err(ApiError::invalid(

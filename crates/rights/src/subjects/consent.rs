@@ -10,7 +10,7 @@ use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::page_token::{decode_token, encode_token};
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::{Reach, Waiting};
-use eunoe_chat::wire::{bounded, page_size, stored_time};
+use eunoe_chat::wire::{bounded, page_size, stored_time, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
 use eunoe_core::record::{Collection, RecordName};
@@ -54,7 +54,7 @@ pub(super) fn not_shown() -> ApiError {
 /// Fails unless a choice is an affirmative act.
 pub(super) fn check_choice(method: ConsentMethod, preselected: bool, evidence: &str) -> ApiResult<()> {
     if method == ConsentMethod::Unspecified {
-        return Err(ApiError::invalid("method", "must be a known method"));
+        return Err(unknown_value("method", ConsentMethod::as_str_name));
     }
     if preselected {
         return Err(ApiError {

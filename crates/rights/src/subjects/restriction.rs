@@ -4,7 +4,7 @@ use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::subject::generation;
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::Reach;
-use eunoe_chat::wire::{stored_time, timestamp};
+use eunoe_chat::wire::{stored_time, timestamp, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::record::{Collection, Expected, RecordName};
 use eunoe_proto::record::ChangeKind;
@@ -43,7 +43,7 @@ impl RightsService {
         caller: &Caller,
     ) -> ApiResult<RestrictSubjectResponse> {
         if RestrictionGround::try_from(request.ground).is_err() {
-            return Err(ApiError::invalid("ground", "must be a known ground"));
+            return Err(unknown_value("ground", RestrictionGround::as_str_name));
         }
         let status = retry_conflicts(|| self.try_restrict(tenant, &request, caller)).await?;
         Ok(RestrictSubjectResponse { status: Some(status) })

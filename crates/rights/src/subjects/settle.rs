@@ -4,7 +4,7 @@ use eunoe_chat::gate::permit::is_based_on_consent;
 use eunoe_chat::gate::subject::{Subject, TEXT_BYTES_MAX};
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::Reach;
-use eunoe_chat::wire::{bounded, id16};
+use eunoe_chat::wire::{bounded, id16, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::record::{Collection, RecordWrite};
 use eunoe_proto::rights::{
@@ -53,7 +53,7 @@ impl RightsService {
         person: Option<String>,
     ) -> ApiResult<CloseCaseResponse> {
         if request.outcome() == CaseOutcome::Unspecified {
-            return Err(ApiError::invalid("outcome", "must be a known outcome"));
+            return Err(unknown_value("outcome", CaseOutcome::as_str_name));
         }
         let needs_ground = request.outcome() == CaseOutcome::Refused;
         bounded(

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use eunoe_chat::messaging::ConversationName;
+use eunoe_chat::wire::unknown_value_except;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::health::Faults;
 use eunoe_core::control::ErasureState;
@@ -240,12 +241,11 @@ pub(super) fn erasure_request(
     request: proto::RequestErasureRequest,
 ) -> ApiResult<ErasureRequest> {
     let reason = request.reason();
-    if reason == proto::ErasureReason::Unspecified {
-        return Err(ApiError::invalid("reason", "must be one of the known reasons"));
-    }
-    if reason == proto::ErasureReason::Retention {
-        let problem = "is reserved for erasures that the cluster starts itself, under PolicyService's rules";
-        return Err(ApiError::invalid("reason", problem));
+    let reserved = [proto::ErasureReason::Retention];
+    if reason == proto::ErasureReason::Unspecified || reserved.contains(&reason) {
+        let mut error = unknown_value_except("reason", proto::ErasureReason::as_str_name, &reserved);
+        error.message += "; only the cluster erases for retention, under PolicyService's rules";
+        return Err(error);
     }
     input::bounded("request_id", &request.request_id, 0, limits::REFERENCE_BYTES_MAX)?;
     if request.hold_seconds > limits::HOLD_S_MAX {

@@ -5,6 +5,7 @@ use eunoe_chat::messaging::{
     PageRequest, PageStart, PageView, PartContent, PartInput, Person, UploadInput,
 };
 pub(super) use eunoe_chat::wire::optional_time;
+use eunoe_chat::wire::unknown_value;
 pub(super) use eunoe_chat::wire::{bounded, id16, page_size, time};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control;
@@ -89,9 +90,9 @@ pub(super) fn person(field: &str, participant: Option<proto::Participant>) -> Ap
         proto::ParticipantKind::Agent => ParticipantKind::Agent,
         proto::ParticipantKind::Bot => ParticipantKind::Bot,
         proto::ParticipantKind::Unspecified => {
-            return Err(ApiError::invalid(
-                format!("{field}.kind"),
-                "must be a known kind of participant",
+            return Err(unknown_value(
+                &format!("{field}.kind"),
+                proto::ParticipantKind::as_str_name,
             ));
         }
     };
@@ -207,7 +208,7 @@ pub(super) fn redaction(request_id: &str, reason: i32) -> ApiResult<RedactionRea
         Ok(proto::RedactionReason::Abuse) => Ok(RedactionReason::Abuse),
         Ok(proto::RedactionReason::Other) => Ok(RedactionReason::Other),
         Ok(proto::RedactionReason::Unspecified) | Err(_) => {
-            Err(ApiError::invalid("reason", "must be a known reason"))
+            Err(unknown_value("reason", proto::RedactionReason::as_str_name))
         }
     }
 }
@@ -278,7 +279,7 @@ pub(super) fn new_conversation(request: proto::CreateConversationRequest) -> Api
         proto::Profile::Support => Profile::Support,
         proto::Profile::Peer => Profile::Peer,
         proto::Profile::Unspecified => {
-            return Err(ApiError::invalid("profile", "must be a known profile"));
+            return Err(unknown_value("profile", proto::Profile::as_str_name));
         }
     };
     bounded(
@@ -429,7 +430,7 @@ pub(super) fn page_request(request: &proto::ListMessagesRequest) -> ApiResult<Pa
     let backward = match proto::Order::try_from(request.order) {
         Ok(proto::Order::Unspecified | proto::Order::Forward) => false,
         Ok(proto::Order::Backward) => true,
-        Err(_) => return Err(ApiError::invalid("order", "must be a known order")),
+        Err(_) => return Err(unknown_value("order", proto::Order::as_str_name)),
     };
     let start = match (request.page_token.as_str(), request.start) {
         ("", None) => PageStart::End,

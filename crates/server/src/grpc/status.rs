@@ -52,7 +52,12 @@ pub fn to_status(error: &ApiError, faults: &Faults) -> Status {
     if let Some(fault) = &error.fault {
         faults.raise(fault);
     }
-    Status::with_error_details(code(error.code), error.message.to_string(), details(error))
+    // A stock client prints only the message.
+    let message = match &error.field {
+        Some(field) => format!("{field}: {}", error.message),
+        None => error.message.to_string(),
+    };
+    Status::with_error_details(code(error.code), message, details(error))
 }
 
 /// The status for a method that this node does not have. Released clients recognise it by this reason.
@@ -127,6 +132,14 @@ mod tests {
     use eunoe_types::Fault;
 
     use super::*;
+
+    #[test]
+    fn the_message_names_the_field_and_the_violation_does_not_repeat_it() {
+        let status = to_status(&ApiError::invalid("purpose", "must be set"), &Faults::default());
+        assert_eq!(status.message(), "purpose: must be set");
+        let violations = status.get_details_bad_request().unwrap().field_violations;
+        assert_eq!(violations[0].description, "must be set");
+    }
 
     #[test]
     fn a_call_that_one_node_cannot_serve_may_be_sent_to_another() {

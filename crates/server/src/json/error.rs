@@ -83,6 +83,7 @@ pub(super) fn to_json(failure: &Status) -> Value {
     }
     if let Some(violation) = details.bad_request().and_then(|bad| bad.field_violations.first()) {
         json["field"] = json!(violation.field);
+        json["message"] = json!(violation.description);
     }
     let encoded = tonic_types::pb::Status::decode(failure.details()).unwrap_or_default();
     let encoded = encoded.details.iter().map(

@@ -5,7 +5,7 @@ use eunoe_chat::ledger::names::accessor;
 use eunoe_chat::page_token::{decode_token, encode_token};
 use eunoe_chat::records::{Opened, is_conflict, retry_conflicts, unchanged};
 use eunoe_chat::storage::reach::{Reach, Waiting};
-use eunoe_chat::wire::{bounded, id16, optional_time, stored_time, timestamp};
+use eunoe_chat::wire::{bounded, id16, optional_time, stored_time, timestamp, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_core::{Capability, control};
@@ -178,7 +178,7 @@ impl AccountabilityService {
     ) -> ApiResult<Vec<Kid>> {
         let mut readers = Vec::new();
         match request.scope() {
-            BreachScope::Unspecified => return Err(ApiError::invalid("scope", "must be a known scope")),
+            BreachScope::Unspecified => return Err(unknown_value("scope", BreachScope::as_str_name)),
             BreachScope::Reader => {
                 let reader = self.gate.subject(tenant_id, "target", &request.target).await?;
                 readers = self
@@ -257,7 +257,7 @@ impl AccountabilityService {
         request: UpdateBreachRequest,
     ) -> ApiResult<UpdateBreachResponse> {
         if BreachRisk::try_from(request.risk).is_err() {
-            return Err(ApiError::invalid("risk", "must be a known risk"));
+            return Err(unknown_value("risk", BreachRisk::as_str_name));
         }
         let breach = retry_conflicts(|| self.try_update_breach(tenant, &request)).await?;
         Ok(UpdateBreachResponse { breach: Some(breach) })

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::records::{self, retry_conflicts};
-use eunoe_chat::wire::id16;
+use eunoe_chat::wire::{id16, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{RightsAction, WriteRecords};
 use eunoe_core::record::{Expected, RecordName, RecordWrite};
@@ -117,7 +117,7 @@ impl AccountabilityService {
         let erasure = ErasureId(id16("erasure_id", &request.erasure_id)?);
         let ground = request.ground();
         if ground == WaiverGround::Unspecified {
-            return Err(ApiError::invalid("ground", "must be a known ground"));
+            return Err(unknown_value("ground", WaiverGround::as_str_name));
         }
         let outcome = self.outcome(request.recipient, Role::Dpo, ground);
         let waived = retry_conflicts(|| self.try_waive(tenant, &erasure, &outcome)).await?;

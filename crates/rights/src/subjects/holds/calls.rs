@@ -7,7 +7,7 @@ use eunoe_chat::records::propose;
 use eunoe_chat::storage::naming::ConversationName;
 use eunoe_chat::storage::pins;
 use eunoe_chat::storage::reach::{Reach, Waiting};
-use eunoe_chat::wire::{self, bounded, id16, stored_time, timestamp};
+use eunoe_chat::wire::{self, bounded, id16, stored_time, timestamp, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{self, HoldRow, RightsAction, WriteRecords};
 use eunoe_core::record::{Collection, Expected, RecordName};
@@ -34,7 +34,7 @@ impl RightsService {
         request: PlaceHoldRequest,
     ) -> ApiResult<PlaceHoldResponse> {
         if request.ground() == HoldGround::Unspecified {
-            return Err(ApiError::invalid("ground", "must be a ground of GDPR Art. 17(3)"));
+            return Err(unknown_value("ground", HoldGround::as_str_name));
         }
         bounded("note", &request.note, 0, NOTE_BYTES_MAX)?;
         let review = request

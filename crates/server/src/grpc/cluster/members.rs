@@ -1,6 +1,7 @@
 //! Adding and removing nodes. A change that could leave a group without a responsive quorum is refused before
 //! anything is changed. An interrupted change resumes by itself, or when the call is repeated.
 
+use eunoe_chat::wire::unknown_value;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::env;
 use eunoe_cluster::identity::peer::PeerIdentity;
@@ -126,7 +127,7 @@ impl Cluster {
         let evidence = digest(&request.evidence_sha256)?;
         let kind = match request.kind() {
             proto::EvidenceKind::Unspecified => {
-                return Err(ApiError::invalid("kind", "must specify the kind of evidence"));
+                return Err(unknown_value("kind", proto::EvidenceKind::as_str_name));
             }
             proto::EvidenceKind::MediumDestroyed => EvidenceKind::MediumDestroyed,
             proto::EvidenceKind::VaultReset => EvidenceKind::VaultReset,

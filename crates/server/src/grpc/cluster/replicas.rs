@@ -1,5 +1,6 @@
 //! The calls that assign data groups to nodes.
 
+use eunoe_chat::wire::unknown_value;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{ReplicaSettings, ReplicaTable};
 use eunoe_node::replicas::operator;
@@ -47,7 +48,7 @@ impl Cluster {
             .filter(|count| ReplicaSettings::REPLICAS.contains(count));
         let replicas = replicas.ok_or_else(|| ApiError::invalid("replicas", "must be 3 or 5"))?;
         let domain = FailureDomain::try_from(request.failure_domain)
-            .map_err(|_| ApiError::invalid("failure_domain", "must be a known kind of failure domain"))?;
+            .map_err(|_| unknown_value("failure_domain", FailureDomain::as_str_name))?;
         if request.replace_after_seconds == Some(0) {
             return Err(ApiError::invalid("replace_after_seconds", "must be at least 1"));
         }

@@ -1,6 +1,7 @@
 //! Residency RPCs: operators record the location and jurisdiction of nodes, suspend and readmit them, and
 //! allow reads from third countries.
 
+use eunoe_chat::wire::unknown_value;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::env;
 use eunoe_core::control::{
@@ -86,7 +87,7 @@ impl Cluster {
     ) -> ApiResult<proto::RecordDocumentResponse> {
         let kind = match request.kind() {
             proto::DocumentKind::Unspecified => {
-                return Err(ApiError::invalid("kind", "must specify who issued the document"));
+                return Err(unknown_value("kind", proto::DocumentKind::as_str_name));
             }
             proto::DocumentKind::Provider => DocumentKind::Provider,
             proto::DocumentKind::Network => DocumentKind::Network,
@@ -145,9 +146,9 @@ impl Cluster {
     ) -> ApiResult<proto::RecordTransferResponse> {
         let instrument = match request.instrument() {
             proto::TransferInstrument::Unspecified => {
-                return Err(ApiError::invalid(
+                return Err(unknown_value(
                     "instrument",
-                    "must specify the legal instrument for the transfer",
+                    proto::TransferInstrument::as_str_name,
                 ));
             }
             proto::TransferInstrument::None => None,

@@ -1,6 +1,7 @@
 //! The rows of the bad-call table, and how a row is checked.
 
 use std::fmt;
+use std::sync::LazyLock;
 
 use bytes::Bytes;
 use eunoe_proto::chat::{
@@ -8,6 +9,7 @@ use eunoe_proto::chat::{
     subscription_event,
 };
 use prost::Message;
+use prost_reflect::{DescriptorPool, Kind};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
@@ -15,6 +17,9 @@ use super::caller::{Address, Caller};
 
 /// The error reason for a field that fails validation.
 pub(super) const INVALID: &str = "INVALID_FIELD";
+
+static POOL: LazyLock<DescriptorPool> =
+    LazyLock::new(|| DescriptorPool::decode(eunoe_proto::DESCRIPTORS).unwrap());
 
 /// A rejection: code, reason and field. The last two are empty if absent.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,6 +59,10 @@ impl Refusal {
         let field = violations
             .and_then(|all| all.first())
             .map(|first| first.field.as_str());
+        assert!(
+            field.is_none_or(|field| status.message().starts_with(&format!("{field}: "))),
+            "{status:?}"
+        );
         Self::new(
             status.code(),
             info.map_or("", |info| &info.reason),
@@ -95,6 +104,9 @@ impl Row {
     pub(super) async fn mismatch(&self, to: &Address) -> Option<String> {
         let got = match self.caller.call(to, self.path, self.message.clone()).await {
             Ok(responses) => refusal_in(self.path, &responses),
+            Err(status) if self.omits_allowed_values(&status) => {
+                return Some(format!("{self}: {:?} lists no values", status.message()));
+            }
             Err(status) => Some(Refusal::of(&status)),
         };
         match got {
@@ -102,6 +114,28 @@ impl Row {
             Some(got) => Some(format!("{self}: {got:?}, not {:?}", self.expected)),
             None => Some(format!("{self}: accepted, not {:?}", self.expected)),
         }
+    }
+
+    /// Whether the invalid field is an enum, and the error names none of its values.
+    fn omits_allowed_values(&self, status: &Status) -> bool {
+        let request = || {
+            let (service, method) = self.path[1..].split_once('/')?;
+            let service = POOL.get_service_by_name(service)?;
+            service
+                .methods()
+                .find(|it| it.name() == method)
+                .map(|it| Kind::Message(it.input()))
+        };
+        let kind = self.expected.field.split('.').fold(request(), |kind, step| {
+            let name = step.split('[').next()?;
+            Some(kind?.as_message()?.get_field_by_name(name)?.kind())
+        });
+        let Some(Kind::Enum(values)) = kind.filter(|_| self.expected.reason == INVALID) else {
+            return false;
+        };
+        !values
+            .values()
+            .any(|value| status.message().contains(value.name()))
     }
 }
 
