@@ -1,4 +1,4 @@
-//! The descriptors of the public methods, for JSON and audit events.
+//! The descriptors of the public methods, for JSON, reflection and audit events.
 
 use std::sync::LazyLock;
 

@@ -308,6 +308,11 @@ const WORK_SEALED: [&str; 4] = [
     "grpc.reflection.v1alpha.ServerReflection",
 ];
 
+/// Returns the names of the services that clients may call.
+pub(super) fn services() -> impl Iterator<Item = &'static str> {
+    METHODS.iter().map(|(name, _)| *name)
+}
+
 /// Returns the name of the chat method with this path. Every chat method needs a quorum of a data group.
 fn chat_method(path: &str) -> Option<&str> {
     path.strip_prefix("/eunoe.chat.v1.ChatService/")

@@ -16,7 +16,6 @@ use eunoe_node::node::Node;
 use eunoe_node::readiness;
 use eunoe_node::residency::egress;
 use eunoe_node::services::Services;
-use eunoe_proto::DESCRIPTORS;
 use eunoe_proto::accountability::breach_service_server::BreachServiceServer;
 use eunoe_proto::accountability::document_service_server::DocumentServiceServer;
 use eunoe_proto::accountability::ledger_service_server::LedgerServiceServer;
@@ -200,13 +199,6 @@ pub(super) async fn clients(
     tokio::try_join!(service, content).map(drop)
 }
 
-/// Configures reflection. Both of its versions are served, because many clients only know v1alpha.
-fn reflection() -> tonic_reflection::server::Builder<'static> {
-    tonic_reflection::server::Builder::configure()
-        .register_encoded_file_descriptor_set(DESCRIPTORS)
-        .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
-}
-
 /// Adds the services for consent and the rights of data subjects.
 fn with_rights(routes: Routes, rights: Rights) -> Routes {
     routes
@@ -301,8 +293,10 @@ fn client_routes(core: &Node, node: &Services, stores: Stores<'_>) -> Result<Rou
         shared.faults.clone(),
     ))
     .max_decoding_message_size(REQUEST_BYTES_MAX);
-    let reflection_v1 = reflection().build_v1().map_err(|_| NodeError::Panicked)?;
-    let reflection_v1alpha = reflection().build_v1alpha().map_err(|_| NodeError::Panicked)?;
+    let reflection_v1 = grpc::reflection().build_v1().map_err(|_| NodeError::Panicked)?;
+    let reflection_v1alpha = grpc::reflection()
+        .build_v1alpha()
+        .map_err(|_| NodeError::Panicked)?;
     let (reporter, health) = tonic_health::server::health_reporter();
     shared.spawn(report_health(Arc::clone(shared), reporter));
 

@@ -9,9 +9,11 @@ use crate::security::bad_calls::caller::{Address, Caller};
 
 /// A `ServerReflectionRequest` with field 7, `list_services`, set to `*`.
 const LIST_SERVICES: &[u8] = b"\x3a\x01*";
+/// The tag of its field 4.
+const FILE_CONTAINING_SYMBOL: u8 = 0x22;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn both_versions_of_reflection_list_the_services() {
+async fn both_versions_of_reflection_describe_the_public_services_and_their_errors() {
     let cluster = Cluster::start_with(Setup {
         nodes: 1,
         ..Setup::default()
@@ -36,5 +38,18 @@ async fn both_versions_of_reflection_list_the_services() {
         assert_eq!(responses.len(), 1, "{path}");
         let listed = String::from_utf8_lossy(&responses[0]);
         assert!(listed.contains("eunoe.chat.v1.ChatService"), "{path}: {listed}");
+        assert!(!listed.contains("eunoe.peer"), "{path}: {listed}");
+        for symbol in [
+            "google.rpc.ErrorInfo",
+            "google.rpc.BadRequest",
+            "google.rpc.RetryInfo",
+        ] {
+            let request = [&[FILE_CONTAINING_SYMBOL, symbol.len() as u8], symbol.as_bytes()].concat();
+            let responses = caller.call(&node, path, request).await.unwrap();
+            assert!(
+                String::from_utf8_lossy(&responses[0]).contains("error_details.proto"),
+                "{path}: {symbol}"
+            );
+        }
     }
 }
