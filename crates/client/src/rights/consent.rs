@@ -12,8 +12,9 @@ calls! {
         /// Records that a person was shown a version of a notice. Idempotent.
         record_notice_shown(RecordNoticeShownRequest) -> RecordNoticeShownResponse;
         /// Records a person's consent to one purpose. The person must have been shown a notice that covers
-        /// it, and the choice must not be preselected. Idempotent.
-        record_consent(RecordConsentRequest) -> RecordConsentResponse;
+        /// it, and the choice must not be preselected. It generates a request id if there is none, so that no retry
+        /// undoes a withdrawal.
+        record_consent(RecordConsentRequest.request_id) -> RecordConsentResponse;
         /// Withdraws a consent. After it returns, no node stores or serves the person's data for the purpose.
         /// Use [`Self::erasures`] to follow the key erasures in the response. Idempotent.
         withdraw_consent(WithdrawConsentRequest) -> WithdrawConsentResponse;

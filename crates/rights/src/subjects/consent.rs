@@ -20,12 +20,12 @@ use eunoe_proto::rights::{
     PurposeDecision, PurposeState, RecordConsentRequest, RecordConsentResponse, WithdrawConsentRequest,
     WithdrawConsentResponse,
 };
-use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{ErrorCode, TenantId, limits};
 
 use super::RightsService;
 use super::evidence::DECISION_ID_BYTES;
 use super::family::Family;
+use super::repeat::Repeat;
 use super::waiting::Queued;
 
 /// Maximum bytes of a front end's own evidence.
@@ -96,35 +96,6 @@ fn is_same(a: &PurposeDecision, b: &PurposeDecision) -> bool {
     (a.state, &a.notice, a.notice_version, a.method) == (b.state, &b.notice, b.notice_version, b.method)
 }
 
-/// The start of a conversation that comes with a consent. A page repeats it whenever it loads.
-#[derive(Clone, Copy)]
-pub(super) struct Start {
-    /// Identifies it also after its conversation has ended. `None` until every node keeps that.
-    pub(super) id: Option<u64>,
-    /// Whether its conversation exists.
-    pub(super) is_stored: bool,
-}
-
-impl Start {
-    /// Returns the person's decision, if they have one and the start is repeated. Without a decision, the first
-    /// attempt has failed.
-    fn repeated_decision(self, family: &Family, purpose: &str) -> Option<PurposeDecision> {
-        let mut known = family
-            .members
-            .iter()
-            .filter_map(|it| it.entry(purpose))
-            .flat_map(|it| &it.starts);
-        let is_repeated = (self.is_stored || known.any(|id| Some(*id) == self.id))
-            && !sabotage::is(Sabotage::RepeatedConsent);
-        family
-            .first()
-            .entry(purpose)
-            .filter(|_| is_repeated)?
-            .decision
-            .clone()
-    }
-}
-
 impl RightsService {
     /// Records a consent.
     pub async fn record_consent(
@@ -135,7 +106,9 @@ impl RightsService {
     ) -> ApiResult<RecordConsentResponse> {
         check_choice(request.method(), request.preselected, &request.evidence)?;
         bounded("notice", &request.notice, 1, limits::PURPOSE_BYTES_MAX)?;
-        let decision = retry_conflicts(|| self.try_record_consent(tenant, &request, caller, None)).await?;
+        bounded("request_id", &request.request_id, 0, limits::REFERENCE_BYTES_MAX)?;
+        let repeat = self.repeat_of_consent(tenant, &request).await?;
+        let decision = retry_conflicts(|| self.try_record_consent(tenant, &request, caller, repeat)).await?;
         Ok(RecordConsentResponse {
             decision: Some(decision),
         })
@@ -146,7 +119,7 @@ impl RightsService {
         tenant: &TenantId,
         request: &RecordConsentRequest,
         caller: &Caller,
-        start: Option<Start>,
+        repeat: Repeat,
     ) -> ApiResult<PurposeDecision> {
         let subject = self.gate.subject(tenant, "subject", &request.subject).await?;
         if !is_based_on_consent(&self.gate.declared(subject.tenant, &request.purpose)?) {
@@ -175,19 +148,14 @@ impl RightsService {
         if is_paused(&decision) {
             return Err(not_shown());
         }
-        let note_start = |family: &mut Family| {
-            if let Some(id) = start.and_then(|start| start.id) {
-                family.members[0].note_start(&request.purpose, id);
-            }
-        };
         // A node that has not applied a consent passes a barrier before it refuses, and a restore may lose one.
         family.batch.is_binding = false;
-        let repeated = start.and_then(|start| start.repeated_decision(&family, &request.purpose));
+        let repeated = repeat.decision_in_force(&family, &request.purpose);
         let same = family
             .decision(&request.purpose)
             .filter(|known| is_same(known, &decision) && !family.decisions(&request.purpose).any(is_paused));
         if let Some(known) = repeated.or(same) {
-            note_start(&mut family);
+            repeat.note(&mut family, &request.purpose);
             self.commit(&family, false).await?;
             return Ok(known);
         }
@@ -197,7 +165,7 @@ impl RightsService {
             .admit(subject.tenant, Growth::Anywhere(decision.evidence.len()))?;
         self.note_decision(&subject, caller, &family, &decision).await?;
         family.decide(&decision);
-        note_start(&mut family);
+        repeat.note(&mut family, &request.purpose);
         let person = family.person();
         // None of these permits anything before the status is stored.
         tokio::try_join!(

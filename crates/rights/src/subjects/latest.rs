@@ -8,6 +8,7 @@ use eunoe_types::Kid;
 use prost_types::Timestamp;
 
 use super::family::{Family, strictness};
+use super::repeat::IF_UNDECIDED;
 
 /// Whether a decision starts a purpose, or starts it again.
 fn is_start(settings: &Settings, entry: &PurposeStatus) -> bool {
@@ -75,7 +76,7 @@ pub(super) fn after_reuse(
     let named = entries(family);
     let is_reload = |entry: &PurposeStatus| {
         let ended = || named.iter().filter(|it| permit::ends(permit::state(it)));
-        let is_repeated = |start: &u64| ended().any(|it| it.starts.contains(start));
+        let is_repeated = |start: &u64| *start == IF_UNDECIDED || ended().any(|it| it.starts.contains(start));
         !entry.starts.is_empty() && entry.starts.iter().all(is_repeated)
     };
     let starts = entries(family)

@@ -27,6 +27,7 @@ mod overdue;
 pub mod rectify;
 mod reinstate;
 mod reinstate_conversations;
+mod repeat;
 mod restore;
 mod restriction;
 mod review;

@@ -4,14 +4,12 @@
 //! which must follow its evidence. Any other case takes the separate calls, in their order.
 
 use eunoe_chat::call::caller::Caller;
-use eunoe_chat::call::keyed::keyed;
 use eunoe_chat::gate::permit::{self, is_based_on_consent};
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::messaging::create::Creation;
 use eunoe_chat::messaging::{ConversationView, NewConversation};
 use eunoe_chat::records::{is_conflict, retry_conflicts};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
 use eunoe_core::record::{Expected, RecordWrite};
 use eunoe_proto::record::{PurposeStatus, Status};
 use eunoe_proto::rights::{
@@ -21,9 +19,10 @@ use eunoe_proto::rights::{
 use eunoe_types::{Kid, Outcome, TenantId, limits};
 
 use super::RightsService;
-use super::consent::{Start, check_choice, not_based_on_consent, not_shown};
+use super::consent::{check_choice, not_based_on_consent, not_shown};
 use super::family::grant_name;
 use super::notices::shown_name;
+use super::repeat::Repeat;
 
 /// A conversation, with what is recorded for its visitor.
 pub struct Started {
@@ -39,7 +38,7 @@ pub struct Started {
 
 /// A notice and consents that the policy accepts.
 struct Choice {
-    start: Start,
+    repeat: Repeat,
     shown: NoticeShown,
     decisions: Vec<PurposeDecision>,
 }
@@ -85,7 +84,10 @@ impl RightsService {
             check_choice(request.method(), request.preselected, &request.evidence)?;
         }
         let tenant = self.context.start_call(tenant_id).await?;
-        let choice = self.choice(tenant, request, self.start_of(tenant_id, &new).await?)?;
+        let repeat = self
+            .repeat_of_start(tenant_id, &new, request.if_undecided)
+            .await?;
+        let choice = self.choice(tenant, request, repeat)?;
         let granted = choice.status();
         let checked = Box::pin(self.chat.check_creation(tenant_id, new.clone(), Some(&granted))).await;
         let is_consented = new
@@ -114,23 +116,8 @@ impl RightsService {
         started.map_err(|error| if has_effect { incomplete(error) } else { error })
     }
 
-    async fn start_of(&self, tenant: &TenantId, new: &NewConversation) -> ApiResult<Start> {
-        let has_details = self.context.records().supports(Capability::PersonDetails).await?;
-        let tenant = self.context.known_tenant(tenant).await?;
-        let name = new.name();
-        let hash = keyed(&tenant, "start", &[&name]);
-        Ok(Start {
-            id: hash
-                .first_chunk()
-                .copied()
-                .map(u64::from_be_bytes)
-                .filter(|_| has_details),
-            is_stored: self.context.keys.known_conversation(&tenant, &name)?.is_some(),
-        })
-    }
-
     /// Checks the notice and the consents against the policy.
-    fn choice(&self, tenant: Kid, request: &StartConversationRequest, start: Start) -> ApiResult<Choice> {
+    fn choice(&self, tenant: Kid, request: &StartConversationRequest, repeat: Repeat) -> ApiResult<Choice> {
         let purposes = &request.consented_purposes;
         let field = "consented_purposes";
         let is_repeated = |(at, name): (usize, &String)| purposes[..at].contains(name);
@@ -171,7 +158,7 @@ impl RightsService {
             purposes: notice.purposes,
         };
         Ok(Choice {
-            start,
+            repeat,
             shown,
             decisions,
         })
@@ -207,9 +194,7 @@ impl RightsService {
         for decision in &choice.decisions {
             self.note_decision(&subject, caller, &family, decision).await?;
             family.decide(decision);
-            if let Some(id) = choice.start.id {
-                family.members[0].note_start(&decision.purpose, id);
-            }
+            choice.repeat.note(&mut family, &decision.purpose);
         }
         self.create_purpose_keys(tenant_id, &mut family).await?;
         creation.records = self.choice_records(&subject, choice).await?;
@@ -275,8 +260,7 @@ impl RightsService {
                 ..RecordConsentRequest::default()
             };
             let recorded =
-                retry_conflicts(|| self.try_record_consent(tenant_id, &consent, caller, Some(choice.start)))
-                    .await;
+                retry_conflicts(|| self.try_record_consent(tenant_id, &consent, caller, choice.repeat)).await;
             decisions.push(recorded.map_err(incomplete)?);
         }
         let created = Box::pin(self.chat.create_conversation(tenant_id, caller, new)).await;

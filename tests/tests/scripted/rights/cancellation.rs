@@ -10,7 +10,7 @@ use crate::common::tenant::Tenant;
 use crate::rights::answering::{open, steps};
 
 /// Starts an erasure that stays FENCED, and returns the command that cancels it.
-async fn fence(shop: &Tenant<'_>, erase: &str) -> String {
+pub(super) async fn fence(shop: &Tenant<'_>, erase: &str) -> String {
     let erasure = shop.run(&format!("{erase} --hold 86400")).await;
     format!("erasure cancel {}", string(&erasure, "request"))
 }

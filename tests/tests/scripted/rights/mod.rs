@@ -16,6 +16,7 @@ mod keeping;
 mod linking;
 mod policy;
 mod privacy_link;
+mod repeating;
 mod restriction;
 mod settling;
 mod starting;

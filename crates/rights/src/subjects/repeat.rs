@@ -1,0 +1,101 @@
+//! Recognises a consent that no person has just given: the retry of a call, or the call of a page that has loaded
+//! again. It must not undo a withdrawal.
+
+use eunoe_chat::call::keyed::keyed;
+use eunoe_chat::gate::permit;
+use eunoe_chat::messaging::NewConversation;
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_core::Capability;
+use eunoe_proto::rights::{PurposeDecision, RecordConsentRequest};
+use eunoe_types::TenantId;
+use eunoe_types::sabotage::{self, Sabotage};
+
+use super::RightsService;
+use super::family::Family;
+
+/// The id of every call that sets `if_undecided`. Such a consent never replaces an earlier decision, not even one
+/// that a cancelled erasure brings back.
+pub(super) const IF_UNDECIDED: u64 = 0;
+
+/// What shows that a call with a consent is repeated.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Repeat {
+    /// What a status remembers of the call. `None` if it has no id, and until every node keeps these.
+    id: Option<u64>,
+    /// Whether it is repeated whatever the status remembers.
+    is_certain: bool,
+}
+
+impl Repeat {
+    /// Returns the person's decision, if they have one and the call is repeated. Without a decision, the first
+    /// attempt has failed.
+    pub(super) fn decision_in_force(self, family: &Family, purpose: &str) -> Option<PurposeDecision> {
+        let mut known = family
+            .members
+            .iter()
+            .filter_map(|it| it.entry(purpose))
+            .flat_map(|it| &it.starts);
+        let is_repeated = self.is_certain || known.any(|id| Some(*id) == self.id);
+        if !is_repeated || sabotage::is(Sabotage::RepeatedConsent) {
+            return None;
+        }
+        let own = family.first().entry(purpose).and_then(|it| it.decision.as_ref());
+        // A consent would also replace the decisions of the linked keys.
+        let ended = || family.decisions(purpose).find(|it| permit::ends(it.state()));
+        own.or_else(ended).cloned()
+    }
+
+    /// Makes the status recognise the call from now on.
+    pub(super) fn note(self, family: &mut Family, purpose: &str) {
+        if let Some(id) = self.id {
+            family.members[0].note_start(purpose, id);
+        }
+    }
+}
+
+fn id_of(hash: &[u8]) -> Option<u64> {
+    hash.first_chunk().copied().map(u64::from_be_bytes)
+}
+
+impl RightsService {
+    /// A start is known by its conversation's name, also after a withdrawal has erased the conversation.
+    pub(super) async fn repeat_of_start(
+        &self,
+        tenant: &TenantId,
+        new: &NewConversation,
+        if_undecided: bool,
+    ) -> ApiResult<Repeat> {
+        if if_undecided {
+            return self.repeat(Some(IF_UNDECIDED), true).await;
+        }
+        let tenant = self.context.known_tenant(tenant).await?;
+        let name = new.name();
+        let is_stored = self.context.keys.known_conversation(&tenant, &name)?.is_some();
+        self.repeat(id_of(&keyed(&tenant, "start", &[&name])), is_stored)
+            .await
+    }
+
+    pub(super) async fn repeat_of_consent(
+        &self,
+        tenant: &TenantId,
+        request: &RecordConsentRequest,
+    ) -> ApiResult<Repeat> {
+        if request.if_undecided {
+            return self.repeat(Some(IF_UNDECIDED), true).await;
+        }
+        if request.request_id.is_empty() {
+            return Ok(Repeat::default());
+        }
+        let tenant = self.context.known_tenant(tenant).await?;
+        let hash = keyed(&tenant, "consent", &[request.request_id.as_bytes()]);
+        self.repeat(id_of(&hash), false).await
+    }
+
+    async fn repeat(&self, id: Option<u64>, is_certain: bool) -> ApiResult<Repeat> {
+        let has_details = self.context.records().supports(Capability::PersonDetails).await?;
+        Ok(Repeat {
+            id: id.filter(|_| has_details),
+            is_certain,
+        })
+    }
+}
