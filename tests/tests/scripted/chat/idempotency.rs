@@ -9,6 +9,7 @@ use eunoe_client::{Client, ClientError, input};
 
 use crate::cluster::{Cluster, run};
 use crate::common::erasure::{erase, subject};
+use crate::common::tenant::{POLICY, Tenant};
 
 const TENANT: &str = "demo";
 const PURPOSE: &str = "support";
@@ -160,5 +161,36 @@ fn a_reused_request_id_refuses_the_later_messages_of_its_call() {
         assert_eq!(append(&[("a", "no"), ("b", "yes"), ("c", "yes")]).await[2], later);
         let repeated = [("a", "yes"), ("b", "yes"), ("d", "yes"), ("e", "yes")];
         assert_eq!(append(&repeated).await, [Ok(1), Ok(2), Ok(3), Ok(4)]);
+    });
+}
+
+#[test]
+fn a_person_finds_a_message_by_their_own_request_id_or_by_the_platforms() {
+    run(async |cluster| {
+        let shop = Tenant::new(cluster, "own-reference");
+        let policy = format!("{POLICY}\n[tokens]\npurposes = [\"support\"]\n");
+        let policy = shop.write("policy.toml", &policy);
+        shop.run(&format!("policy apply {policy}")).await;
+        let platform = cluster.client(shop.name).await;
+        let own = shop.client_of("subject", "anna").await;
+        let anna = input::participant(ParticipantKind::Visitor, "anna");
+        let new = input::support("chat", anna.clone(), "support");
+        let id = platform.create_conversation(new).await.unwrap().conversation.id;
+        for (client, request_id) in [(&platform, "both"), (&own, "both"), (&platform, "platform")] {
+            let mut message = input::text_message(&id, anna.clone(), "support", "hello");
+            message.request_id = request_id.into();
+            client.append(message).await.unwrap();
+        }
+        for (client, request_id, expected) in [
+            (&platform, "both", Some(1)),
+            (&own, "both", Some(2)),
+            (&own, "platform", Some(3)),
+            (&own, "unsent", None),
+        ] {
+            let found = client
+                .get_message_by_ref(input::by_id(&id), request_id, "support")
+                .await;
+            assert_eq!(found.ok().map(|message| message.seq), expected, "{request_id}");
+        }
     });
 }

@@ -58,6 +58,12 @@ fn refuse_set(fields: &[(&str, bool)]) -> ApiResult<()> {
     })
 }
 
+/// Gives each person request ids of their own, so that none can probe or use up another's. Only keyed hashes of them
+/// are stored.
+fn scoped(subject: &str, request_id: &str) -> String {
+    format!("\0{}\0{subject}{request_id}", subject.len())
+}
+
 impl OwnWriter {
     fn check_purpose(&self, purpose: &str) -> ApiResult<()> {
         self.purposes
@@ -67,10 +73,8 @@ impl OwnWriter {
             .ok_or_else(not_allowed)
     }
 
-    /// Gives each person request ids of their own, so that none can probe or use up another's. Only keyed hashes of
-    /// them are stored.
     fn scoped(&self, request_id: &str) -> String {
-        format!("\0{}\0{}{request_id}", self.subject.len(), self.subject)
+        scoped(&self.subject, request_id)
     }
 
     /// Runs a write that uses part of an allowance, unless it has no effect.
@@ -122,6 +126,23 @@ impl ChatService {
             purposes: limits.purposes.clone(),
             allowance,
         }))
+    }
+
+    /// Returns a request id as it is stored if the reader has written with it. A platform's are stored as they are.
+    pub(super) async fn own_request_id(
+        &self,
+        tenant: &TenantId,
+        reader: &Reader,
+        request_id: &str,
+    ) -> ApiResult<Option<String>> {
+        let (Reader::Visitor(subject) | Reader::Participant(subject)) = reader else {
+            return Ok(None);
+        };
+        let tenant = self.context.known_tenant(tenant).await?;
+        let rules = self.gate.rules(tenant.key().kid())?;
+        let mut subject = subject.clone();
+        self.gate.respell(&tenant, &rules, "subject", &mut subject)?;
+        Ok(Some(scoped(&subject, request_id)))
     }
 
     /// Admits a write. Returns `None` for a platform, which may write as anyone.

@@ -2,7 +2,7 @@
 //! so nothing else is stored.
 
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_types::TenantId;
+use eunoe_types::{ErrorCode, TenantId};
 
 use crate::call::caller::Reader;
 use crate::messaging::idempotency::request_id;
@@ -33,10 +33,16 @@ impl ChatService {
             MessageName::Own(reference) => reference,
         };
         let cached = self.accessible(tenant, reader, name, purpose).await?;
-        let id = request_id(
-            &*self.cipher.keys_of_conversation(&cached.id).await?,
-            Some(&reference),
-        )?;
+        let keys = self.cipher.keys_of_conversation(&cached.id).await?;
+        let mut id = request_id(&keys, Some(&reference))?;
+        if let Some(own) = self.own_request_id(tenant, reader, &reference).await? {
+            let own = request_id(&keys, Some(&own))?;
+            match self.message_page(&cached.id, &MessageRef::Id(own)).await {
+                Ok(_) => id = own,
+                Err(error) if error.code == ErrorCode::NotFound => {}
+                Err(error) => return Err(error),
+            }
+        }
         // The key of a conversation without a principal outlives its people.
         if cached.principal == cached.id.kid() {
             let groups = &self.context.groups;
