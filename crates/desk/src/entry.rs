@@ -110,6 +110,15 @@ fn is_substantial(message: &MessageView) -> bool {
         })
 }
 
+/// Whether all that can be read of a message is white space.
+fn is_blank(message: &MessageView) -> bool {
+    message.parts.iter().all(|part| match &part.content {
+        MaybeErased::Ok(PartContent::Text(text)) => text.trim().is_empty(),
+        MaybeErased::Ok(_) => false,
+        MaybeErased::Erased => true,
+    })
+}
+
 fn matches_state(wanted: State, state: ConversationState) -> bool {
     wanted == State::Unspecified || (wanted == State::Open) == (state == ConversationState::Open)
 }
@@ -274,13 +283,14 @@ impl DeskService {
                 is_counting &= !is_answer && message.seq > marker;
                 entry.unread +=
                     u32::from(is_counting && (viewer.is_some() || kind == ParticipantKind::Visitor));
-                if entry.preview.is_none() {
-                    self.ledger
-                        .note_message(visit, read.conversation(), &page, message.seq)?;
+                if entry.preview.is_some() || is_blank(&message) {
+                    continue;
                 }
-                entry.preview.get_or_insert_with(|| Preview {
+                self.ledger
+                    .note_message(visit, read.conversation(), &page, message.seq)?;
+                entry.preview = Some(Preview {
                     text: texts(&message)
-                        .next()
+                        .find(|text| !text.trim().is_empty())
                         .unwrap_or_default()
                         .chars()
                         .take(PREVIEW_CHARS)
@@ -289,7 +299,7 @@ impl DeskService {
                     is_private: message.is_private,
                 });
             }
-            if next == Seq(0) || left == 0 || !is_counting {
+            if next == Seq(0) || left == 0 || (!is_counting && entry.preview.is_some()) {
                 break;
             }
         }

@@ -164,3 +164,22 @@ fn the_ledger_records_only_the_people_of_the_preview() {
         );
     });
 }
+
+#[test]
+fn a_blank_message_is_not_the_preview() {
+    run(async |cluster| {
+        let tenant = &Tenant::new(cluster, "blank");
+        let platform = cluster.client(tenant.name).await;
+        let id = open(tenant, "anna", "question").await;
+        let anna = input::participant(ParticipantKind::Visitor, "anna");
+        // More than the first batch that is read.
+        for text in ["", " \n"].repeat(10) {
+            let message = input::text_message(&id, anna.clone(), "support", text);
+            platform.append(message).await.unwrap();
+        }
+        assert_eq!(
+            shown(&list(&platform, "anna").await.unwrap()),
+            [("question", 0, 21)]
+        );
+    });
+}
