@@ -129,6 +129,7 @@ impl Client {
             attachment_id: attachment_id.to_owned(),
             purpose: purpose.to_owned(),
             offset,
+            ..Default::default()
         };
         Download {
             stream: ResumableStream::new(self.clone()),

@@ -30,6 +30,7 @@ impl Client {
             tenant,
             conversation: Some(conversation),
             purpose: purpose.to_owned(),
+            ..Default::default()
         };
         let reply = self
             .call(Repeat::Safe, request, |channel, request| async move {
@@ -61,6 +62,7 @@ impl Client {
             request_id: String::new(),
             purpose: purpose.to_owned(),
             close_time,
+            ..Default::default()
         };
         ensure_request_id(&mut request.request_id);
         let reply = self
@@ -164,6 +166,7 @@ impl Client {
             conversation: Some(conversation),
             purpose: purpose.to_owned(),
             message: Some(which),
+            ..Default::default()
         };
         let reply = self
             .call(Repeat::Safe, request, |channel, request| async move {

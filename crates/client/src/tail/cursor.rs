@@ -61,6 +61,7 @@ impl Cursor {
             conversation: Some(conversation),
             purpose: purpose.to_owned(),
             start,
+            ..Default::default()
         };
         Self { request, last_seq }
     }

@@ -21,8 +21,17 @@ pub(super) fn caller<T>(request: &Request<T>) -> ApiResult<ClientIdentity> {
     })
 }
 
-/// Returns the tenant named in a request, if the caller may act for it.
+/// Returns the tenant named in a request, if the caller may act for it. Without a name, it is the credential's.
 pub(super) fn tenant(identity: &ClientIdentity, name: &str) -> ApiResult<TenantId> {
+    if name.is_empty() {
+        let missing = || {
+            ApiError::invalid(
+                "tenant",
+                "must be set, because the credential is for every tenant",
+            )
+        };
+        return identity.tenant.name().cloned().ok_or_else(missing);
+    }
     let tenant = TenantId::new(name).map_err(|error| ApiError::invalid("tenant", error.to_string()))?;
     if !matches!(&identity.tenant, TenantScope::Name(own) if *own == tenant) {
         trace::note_tenant(&tenant);

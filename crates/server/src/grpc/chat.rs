@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use eunoe_chat::call::random_id;
 use eunoe_chat::messaging::{ChatService, ConversationName, NewConversation, Reader, TailRequest};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::health::Faults;
@@ -72,8 +73,11 @@ impl Chat {
         &self,
         tenant: &TenantId,
         caller: &ClientIdentity,
-        request: proto::CreateConversationRequest,
+        mut request: proto::CreateConversationRequest,
     ) -> ApiResult<proto::CreateConversationResponse> {
+        if request.external_ref.is_empty() && request.request_id.is_empty() {
+            request.request_id = format!("{:032x}", u128::from_be_bytes(random_id()?));
+        }
         let create = |new: NewConversation| async move {
             // The cluster version only increases, so an origin that can be stored now is stored by the call.
             let origin_stored = !new.origin.is_empty() && self.service.stores_origins().await?;
@@ -101,7 +105,7 @@ impl Chat {
     ) -> ApiResult<proto::GetConversationResponse> {
         let reader = auth::reading(&caller)?;
         let tenant = auth::tenant(&caller, &request.tenant)?;
-        let name = input::conversation_name(request.conversation)?;
+        let name = input::conversation(request.conversation, &request.conversation_id)?;
         let purpose = input::purpose("purpose", request.purpose)?;
         let view = self
             .service
@@ -146,7 +150,7 @@ impl Chat {
     ) -> ApiResult<proto::CloseConversationResponse> {
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let writer = self.service.own_writer(&tenant, &auth::accessor(&caller)).await?;
-        let mut name = input::conversation_name(request.conversation)?;
+        let mut name = input::conversation(request.conversation, &request.conversation_id)?;
         let purpose = input::purpose("purpose", request.purpose)?;
         let time = input::optional_time("close_time", request.close_time)?;
         if let Some(writer) = writer {
@@ -213,7 +217,7 @@ impl Chat {
     ) -> ApiResult<proto::GetMessageResponse> {
         let reader = auth::reading(&caller)?;
         let tenant = auth::tenant(&caller, &request.tenant)?;
-        let name = input::conversation_name(request.conversation)?;
+        let name = input::conversation(request.conversation, &request.conversation_id)?;
         let purpose = input::purpose("purpose", request.purpose)?;
         let message = input::message_ref(request.message)?;
         let who = reader.reader()?;
@@ -236,7 +240,7 @@ impl Chat {
         request: proto::EditMessageRequest,
     ) -> ApiResult<proto::EditMessageResponse> {
         let tenant = auth::tenant(&caller, &request.tenant)?;
-        let name = input::conversation_name(request.conversation)?;
+        let name = input::conversation(request.conversation, &request.conversation_id)?;
         let message = input::edited_message(request.message)?;
         let purpose = input::purpose("purpose", request.purpose)?;
         let edit = input::edit(
@@ -269,7 +273,7 @@ impl Chat {
         request: proto::RedactMessageRequest,
     ) -> ApiResult<proto::RedactMessageResponse> {
         let tenant = auth::tenant(&caller, &request.tenant)?;
-        let name = input::conversation_name(request.conversation)?;
+        let name = input::conversation(request.conversation, &request.conversation_id)?;
         let message = input::redacted_message(request.message)?;
         let purpose = input::purpose("purpose", request.purpose)?;
         let reason = input::redaction(&request.request_id, request.reason)?;
@@ -298,7 +302,7 @@ impl Chat {
     ) -> ApiResult<ResponseStream<proto::GetAttachmentResponse>> {
         let reader = auth::reading(&caller)?;
         let tenant = auth::tenant(&caller, &request.tenant)?;
-        let name = input::conversation_name(request.conversation)?;
+        let name = input::conversation(request.conversation, &request.conversation_id)?;
         let id = input::attachment_id("attachment_id", &request.attachment_id)?;
         let purpose = input::purpose("purpose", request.purpose)?;
         let pieces = self
@@ -323,7 +327,7 @@ impl Chat {
         let reader = auth::reading(&caller)?;
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let page = input::page_request(&request)?;
-        let name = input::conversation_name(request.conversation)?;
+        let name = input::conversation(request.conversation, &request.conversation_id)?;
         let purpose = input::purpose("purpose", request.purpose)?;
         let page = self
             .service

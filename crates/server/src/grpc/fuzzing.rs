@@ -22,7 +22,7 @@ pub(crate) const REQUESTS: &[Reader] = &[
             auth::tenant(&caller(Role::Agent), &request.tenant)?;
             input::page_request(&request)?;
             input::purpose("purpose", request.purpose)?;
-            input::conversation_name(request.conversation)
+            input::conversation(request.conversation, &request.conversation_id)
         })
     }),
     ("conversations", |bytes| {

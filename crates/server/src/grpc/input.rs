@@ -60,6 +60,21 @@ pub(super) fn own_message_name(reference: String) -> ApiResult<MessageName> {
     Ok(MessageName::Own(reference))
 }
 
+/// The conversation of a request that has both the fields `conversation` and `conversation_id`.
+pub(super) fn conversation(name: Option<proto::ConversationName>, id: &str) -> ApiResult<ConversationName> {
+    if id.is_empty() {
+        return conversation_name(name);
+    }
+    let same = conversation_name::Name::Id(id.to_owned());
+    if name.and_then(|it| it.name).is_some_and(|other| other != same) {
+        return Err(ApiError::invalid(
+            "conversation_id",
+            "must not differ from `conversation`",
+        ));
+    }
+    Ok(ConversationName::Id(conversation_id("conversation_id", id)?))
+}
+
 /// A conversation reference.
 pub(super) fn conversation_name(name: Option<proto::ConversationName>) -> ApiResult<ConversationName> {
     match name.and_then(|name| name.name) {

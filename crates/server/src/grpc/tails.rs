@@ -24,7 +24,7 @@ type Batches = BoxStream<'static, ApiResult<Vec<FeedEvent>>>;
 
 pub(super) fn request(request: proto::TailConversationRequest) -> ApiResult<TailRequest> {
     Ok(TailRequest {
-        name: input::conversation_name(request.conversation)?,
+        name: input::conversation(request.conversation, &request.conversation_id)?,
         purpose: input::purpose("purpose", request.purpose)?,
         start: match request.start {
             None => TailStart::Now,

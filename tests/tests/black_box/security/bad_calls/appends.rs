@@ -219,7 +219,7 @@ pub(super) fn sequences(world: &World) -> Vec<Row> {
         message: None,
     };
     rows.invalid("no message", STREAM, &stream(TENANT), "message");
-    rows.invalid("no tenant", STREAM, &stream(""), "tenant");
+    rows.invalid("a tenant in capitals", STREAM, &stream("Demo"), "tenant");
     rows.absent("an unknown tenant", STREAM, &stream("unknown"), "tenant");
     let unreadable = rejection(Code::InvalidArgument, "REQUEST_MALFORMED", "");
     rows.bytes("undecodable bytes", STREAM, vec![0xff; 16], unreadable);

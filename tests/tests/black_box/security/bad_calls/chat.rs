@@ -36,6 +36,7 @@ pub(super) fn get(conversation: Option<ConversationName>) -> GetConversationRequ
         tenant: TENANT.into(),
         conversation,
         purpose: PURPOSE.into(),
+        ..Default::default()
     }
 }
 
@@ -90,7 +91,6 @@ pub(super) fn creations(world: &World) -> Vec<Row> {
     };
     #[rustfmt::skip]
     let calls = [
-        ("no tenant", CreateConversationRequest { tenant: String::new(), ..new() }, "tenant"),
         ("a tenant in capitals", CreateConversationRequest { tenant: "Demo".into(), ..new() }, "tenant"),
         ("a tenant of 65 bytes", CreateConversationRequest { tenant: "x".repeat(65), ..new() }, "tenant"),
         ("all tenants", CreateConversationRequest { tenant: "*".into(), ..new() }, "tenant"),
@@ -98,7 +98,6 @@ pub(super) fn creations(world: &World) -> Vec<Row> {
         ("an unknown profile", CreateConversationRequest { profile: 99, ..new() }, "profile"),
         ("a negative profile", CreateConversationRequest { profile: -1, ..new() }, "profile"),
         ("a reference of 129 bytes", CreateConversationRequest { external_ref: "x".repeat(129), ..new() }, "external_ref"),
-        ("neither reference nor request id", CreateConversationRequest { external_ref: String::new(), ..new() }, "request_id"),
         ("a request id of 129 bytes", CreateConversationRequest { request_id: "x".repeat(129), ..new() }, "request_id"),
         ("a title of 1,025 bytes", CreateConversationRequest { title: "x".repeat(1_025), ..new() }, "title"),
         ("no participants", CreateConversationRequest { participants: Vec::new(), ..new() }, "participants"),

@@ -76,7 +76,7 @@ pub(super) fn malformed(world: &World) -> Vec<Row> {
     let mut rows = Rows::of(world.certified("platform"));
     #[rustfmt::skip]
     let calls = [
-        ("no tenant", RequestErasureRequest { tenant: String::new(), ..erase(anna()) }, "tenant"),
+        ("a tenant in capitals", RequestErasureRequest { tenant: "Demo".into(), ..erase(anna()) }, "tenant"),
         ("no target", RequestErasureRequest { target: None, ..erase(anna()) }, "target"),
         ("no reason", RequestErasureRequest { reason: 0, ..erase(anna()) }, "reason"),
         ("an unknown reason", RequestErasureRequest { reason: 99, ..erase(anna()) }, "reason"),

@@ -26,7 +26,13 @@ pub(super) fn pages(world: &World, foreign_token: &str, foreign_position: &str) 
         conversation: Some(by_id(&world.open)),
         message,
         purpose: PURPOSE.into(),
+        ..Default::default()
     };
+    let two = GetMessageRequest {
+        conversation_id: world.closed.clone(),
+        ..message(Some(Named::Seq(1)))
+    };
+    rows.invalid("two conversations", GET_MESSAGE, &two, "conversation_id");
     rows.invalid("no name", GET_MESSAGE, &message(None), "message");
     rows.invalid("seq 0", GET_MESSAGE, &message(Some(Named::Seq(0))), "seq");
     rows.absent(
@@ -77,6 +83,7 @@ pub(super) fn tails(world: &World, foreign_position: &str) -> Vec<Row> {
         conversation: Some(by_id(&world.closed)),
         purpose: PURPOSE.into(),
         start: Some(start),
+        ..Default::default()
     };
     rows.invalid(
         "after a future seq",
@@ -123,12 +130,13 @@ pub(super) fn feeds(world: &World) -> Vec<Row> {
                 conversation: Some(by_id(id)),
                 purpose: PURPOSE.into(),
                 start: Some(start),
+                ..Default::default()
             }),
         }],
         unsubscribe: Vec::new(),
     };
-    let call = feed("", &world.closed, Start::AfterSeq(0));
-    rows.invalid("no tenant", FEED, &call, "tenant");
+    let call = feed("Demo", &world.closed, Start::AfterSeq(0));
+    rows.invalid("a tenant in capitals", FEED, &call, "tenant");
     let call = feed(TENANT, &world.closed, Start::AfterSeq(99));
     rows.invalid("after a future seq", FEED, &call, "after_seq");
     let call = feed(TENANT, &world.closed, Start::Position("?".into()));

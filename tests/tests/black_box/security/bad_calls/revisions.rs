@@ -23,6 +23,7 @@ pub(super) fn edit(conversation: &str, author: &str, seq: u64) -> EditMessageReq
         author: Some(visitor(author)),
         parts: vec![text("another text")],
         purpose: PURPOSE.into(),
+        ..Default::default()
     }
 }
 
@@ -34,6 +35,7 @@ pub(super) fn redact(conversation: &str, seq: u64) -> RedactMessageRequest {
         request_id: String::new(),
         reason: RedactionReason::Other.into(),
         purpose: PURPOSE.into(),
+        ..Default::default()
     }
 }
 

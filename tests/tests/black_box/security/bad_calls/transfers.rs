@@ -101,6 +101,7 @@ pub(super) fn downloads(world: &World) -> Vec<Row> {
         attachment_id: id.into(),
         purpose: PURPOSE.into(),
         offset: 0,
+        ..Default::default()
     };
     rows.invalid("a malformed id", GET, &get(&world.open, "x"), "attachment_id");
     rows.absent(
