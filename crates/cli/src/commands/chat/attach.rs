@@ -70,7 +70,7 @@ async fn put(global: &Global, arguments: AttachPut) -> Result<(), Failure> {
         "replayed": ack.replayed,
     });
     output::result(global.output, &json, || {
-        format!("{}  {}  attachment {id}, {size} bytes", ack.seq, ack.message_id)
+        format!("{id}  {size} bytes, attached to message {}", ack.seq)
     })
 }
 

@@ -5,7 +5,7 @@ use eunoe_cli_common::context::tenant_client;
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::json::insert_time;
 use eunoe_cli_common::options::Global;
-use eunoe_cli_common::output::{self, printable};
+use eunoe_cli_common::output::{self, Output, printable};
 use eunoe_client::types::Timestamp;
 use eunoe_client::{TailEvent, TailStart};
 use serde_json::{Map, Value, json};
@@ -22,10 +22,16 @@ pub(crate) async fn run(global: &Global, arguments: TailArgs) -> Result<(), Fail
         (None, Some(position)) => TailStart::Position(position),
         (None, None) => TailStart::Now,
     };
+    let starts_now = matches!(start, TailStart::Now);
     let mut left = arguments.limit.unwrap_or(usize::MAX);
     let mut tail = client
         .tail(name_of(arguments.which), &global.purpose, start)
         .await?;
+    if starts_now && global.output == Output::Text {
+        output::note(
+            "waiting for new messages; `--from-seq 1` also prints the earlier ones, and Ctrl-C stops",
+        );
+    }
     while left > 0 {
         let event = tokio::select! {
             event = tail.next() => event,
