@@ -37,7 +37,10 @@ for suite in "$@"; do
     typescript) scripts/sdk/typescript.sh ;;
     quickstarts)
         install_wheel
-        EUNOE_WHEEL_PYTHON="$scratch/venv/bin/python" "$python" -m pytest --quiet sdk/conformance/test_quickstarts.py
+        . scripts/tools/conda-tool.sh
+        conda_tool grpcurl 1.9.3 grpcurl
+        PATH="$PATH:$prefix/bin" EUNOE_WHEEL_PYTHON="$scratch/venv/bin/python" "$python" -m pytest --quiet \
+            sdk/conformance/test_quickstarts.py sdk/conformance/test_guides.py
         ;;
     openapi)
         . scripts/tools/python-tool.sh
