@@ -52,6 +52,7 @@ for suite in "$@"; do
         . scripts/tools/node.sh
         npm run --silent build --workspace @eunoe/client
         "$python" sdk/conformance/run.py
+        "$python" -m pytest --quiet sdk/conformance/test_parity.py
         ;;
     *)
         echo "unknown suite $suite: choose from python, typescript, quickstarts, openapi and conformance" >&2
