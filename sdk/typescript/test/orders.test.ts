@@ -10,6 +10,7 @@ import { resolveTimeouts } from "../src/calls/settings.js";
 import { Tokens } from "../src/calls/tokens.js";
 import { type Client, createClient } from "../src/client.js";
 import * as sdk from "../src/common.js";
+import type { PendingMessage } from "../src/hook/outbox.js";
 import { mount } from "./mounted.js";
 import { CHAT, SteppedNode } from "./stepped-node.js";
 
@@ -53,8 +54,11 @@ class Run {
     for (const { state, messages, pending } of this.page.states.splice(0)) {
       if (state === "loading") continue;
       assert.equal(state, "open");
-      const own = [...messages.filter(({ author }) => author.kind === "visitor"), ...pending];
-      assert.deepEqual(own.map(({ text }) => text), this.sent);
+      const own = messages.filter(({ author }) => author.kind === "visitor").map(({ text }) => text);
+      // If an old node fails both the send and its repetition, the hook shows both rather than hold one back for ever.
+      const isGivenUp = ({ text, requestId }: PendingMessage) =>
+        own.includes(text) && this.node.notFound.filter((it) => it === requestId).length >= 2;
+      assert.deepEqual([...own, ...pending.filter((it) => !isGivenUp(it)).map(({ text }) => text)], this.sent);
       assert.deepEqual(messages, stored.filter(({ id }) => messages.some((it) => it.id === id)));
     }
   }
@@ -136,4 +140,15 @@ test("a page shows the stored messages and the unsent ones, each once", async (t
     }
   });
   await fc.assert(property, { numRuns: Number(process.env.EUNOE_RUNS ?? 300) });
+});
+
+test("a message is not held back for ever if an old node loses every ack", async (t) => {
+  const run = new Run(fakeClock(t), false, TOKEN);
+  run.send();
+  for (let round = 0; round < HEALING_ROUNDS && run.page.get().messages.length === 0; round++) {
+    for (const name of ["store", "lose", "event", "load"] as const) await STEPS[name](run);
+  }
+  const { messages, pending } = run.page.get();
+  assert.deepEqual([messages.length, run.node.messages.length, pending[0]?.error?.outcome], [1, 1, "unknown"]);
+  run.client.close();
 });

@@ -26,6 +26,8 @@ interface Stream {
 
 export class SteppedNode {
   readonly messages: sdk.Message[] = [];
+  /** The request ids of stored messages that it has failed to find, once for each time. */
+  readonly notFound: string[] = [];
   readonly #byRequestId = new Map<string, sdk.Message>();
   readonly #appends: Append[] = [];
   readonly #reads: (() => void)[] = [];
@@ -106,7 +108,9 @@ export class SteppedNode {
       return { conversation: { id: CHAT, state: sdk.ConversationState.OPEN, contentState: sdk.ContentState.OK, headSeq } };
     }
     if (method === "GetMessage") {
-      const message = this.#byRequestId.get(String((request as sdk.GetMessageRequest).message.value));
+      const requestId = String((request as sdk.GetMessageRequest).message.value);
+      const message = this.#byRequestId.get(requestId);
+      if (message && !this.findsMessages) this.notFound.push(requestId);
       return this.findsMessages && message ? { message } : undefined;
     }
     const { order, start } = request as sdk.ListMessagesRequest;
