@@ -8,11 +8,13 @@ const KEPT_MS_MAX = 300_000;
 
 /** The key of the function by which a client reports that a node has rejected a token. */
 export const REJECT = Symbol("reject");
+/** The key of the functions by which `forget` reaches the open clients. */
+export const CLIENTS = Symbol("clients");
 
 /** A token function that keeps its token. */
 export interface CachedToken {
   (): Promise<string>;
-  /** Call it when a person signs out or in. */
+  /** Call it when a person signs out or in. Each client drops its streams, and asks again who is signed in. */
   forget(): void;
 }
 
@@ -20,6 +22,7 @@ export interface CachedToken {
 export function cachedToken(fetchToken: () => string | Promise<string>): CachedToken {
   let kept: { token: string; until: number } | undefined;
   let forgotten = 0;
+  const clients = new Set<() => void>();
   const get = async (): Promise<string> => {
     if (kept && Date.now() < kept.until) return kept.token;
     const before = forgotten;
@@ -35,7 +38,9 @@ export function cachedToken(fetchToken: () => string | Promise<string>): CachedT
     forget(): void {
       kept = undefined;
       forgotten++;
+      for (const tell of [...clients]) tell();
     },
+    [CLIENTS]: clients,
     [REJECT](token: string | undefined): void {
       if (kept?.token === token) kept = undefined;
     },

@@ -176,6 +176,11 @@ export class Call {
     await this.#sleep(delayMs);
   }
 
+  /** Fails the current attempt with `error`. */
+  drop(error: EunoeError): void {
+    this.#attempt.abort(amend(error, { outcome: this.#link ? "unknown" : "no_effect" }));
+  }
+
   /** Releases the stream and the timers. */
   end(): void {
     clearTimeout(this.#timer);
@@ -185,7 +190,7 @@ export class Call {
   }
 
   readonly #cancel = (): void => {
-    this.#attempt.abort(amend(this.#cancelled(), { outcome: this.#link ? "unknown" : "no_effect" }));
+    this.drop(this.#cancelled());
   };
 
   #isCancelled(): boolean {

@@ -23,7 +23,7 @@ export interface Link {
 
 /** What all calls of a client share. */
 export class Pool {
-  /** Cancels each call in progress. */
+  /** What `close` runs. It cancels each call in progress. */
   readonly running = new Set<() => void>();
   isClosed = false;
   readonly #penalties = new Map<Link, number>();
@@ -39,6 +39,7 @@ export class Pool {
     if (links.length === 0) throw badContext("there are no endpoints");
     // Otherwise every page would make its first call to the same node.
     this.#turn = Math.floor(Math.random() * links.length);
+    if (tokens) this.running.add(tokens.listen());
   }
 
   /** Returns the links in turn, with the conversation's leader first and `avoid` last. */

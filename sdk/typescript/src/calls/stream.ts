@@ -1,11 +1,13 @@
 // A server stream that is reopened on another node when it fails.
 import type { DescMessage, DescMethodStreaming, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 
-import { type EunoeError, interrupted } from "../error.js";
+import { amend, type EunoeError, interrupted } from "../error.js";
+import { acting, actorOf, differ, type Person, personChanged } from "./actor.js";
 import { Call } from "./call.js";
 import type { Pool } from "./pool.js";
 import { conversationIdOf } from "./requests.js";
 import type { CallOptions } from "./settings.js";
+import type { TokenEvent } from "./tokens.js";
 
 /** Interprets the responses of a stream, and decides where it resumes. */
 export interface Cursor<Request, Response> {
@@ -35,9 +37,20 @@ export async function* resumable<I extends DescMessage, O extends DescMessage>(
   options?: CallOptions,
 ): AsyncGenerator<MessageShape<O>, void> {
   const conversationId = conversationIdOf(cursor.request());
-  const call = new Call(pool, options, { conversationId, retries: cursor.retries });
+  const actor = actorOf(options);
+  const call = new Call(pool, acting(options, actor), { conversationId, retries: cursor.retries });
   const unresponsive = (): EunoeError => interrupted("the node stopped responding");
   let responses: AsyncIterator<MessageShape<O>> | undefined;
+  // Between attempts there is nothing to drop, and the next one asks who is signed in.
+  let isRecovering = false;
+  const onPerson = (person: Person): void => {
+    if (!isRecovering && differ(actor.person, person)) call.drop(personChanged());
+  };
+  const onToken = (event: TokenEvent): void => {
+    if (!isRecovering && event === "forgotten") call.drop(tokenIsForgotten());
+  };
+  pool.tokens?.watchers.add(onPerson);
+  pool.tokens?.observers.add(onToken);
   try {
     for (;;) {
       let response: MessageShape<O>;
@@ -51,7 +64,9 @@ export async function* resumable<I extends DescMessage, O extends DescMessage>(
         verdict = cursor.accept(response);
       } catch (error) {
         responses = undefined;
+        isRecovering = true;
         await call.recover(error);
+        isRecovering = false;
         continue;
       }
       if (verdict !== "ignore") call.progress();
@@ -59,8 +74,15 @@ export async function* resumable<I extends DescMessage, O extends DescMessage>(
       if (verdict === "last") return;
     }
   } finally {
+    pool.tokens?.watchers.delete(onPerson);
+    pool.tokens?.observers.delete(onToken);
     call.end();
   }
+}
+
+/** With `retryAfterMs`, the node is not penalised and the backoff does not apply. */
+function tokenIsForgotten(): EunoeError {
+  return amend(interrupted("the stream's token was forgotten"), { retryAfterMs: 0 });
 }
 
 async function open<I extends DescMessage, O extends DescMessage>(

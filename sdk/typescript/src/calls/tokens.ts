@@ -1,6 +1,6 @@
 import { badContext, EunoeError } from "../error.js";
 import { type Person, personOf } from "./actor.js";
-import { REJECT } from "./cached-token.js";
+import { CLIENTS, REJECT } from "./cached-token.js";
 
 const TOKEN_BYTES_MAX = 12_288;
 
@@ -10,16 +10,26 @@ const TOKEN_BYTES_MAX = 12_288;
  */
 export type TokenSource = string | (() => string | Promise<string>);
 
+/** `signedOut` follows `forgotten` if the next ask fails or names nobody. `signedIn` ends that state. */
+export type TokenEvent = "forgotten" | "signedOut" | "signedIn";
+
 /** Asks for the caller's token, and keeps none. Concurrent calls share an ask that has not returned yet. */
 export class Tokens {
   /** Called whenever an ask names a person, before any call gets the token. */
   readonly watchers = new Set<(person: Person) => void>();
+  /** Called for a `forget()` and for what follows from it. Whoever shows something must then ask again. */
+  readonly observers = new Set<(event: TokenEvent) => void>();
   /** The person whom the newest usable answer named. */
   person: Person | undefined;
   /** The ask that has not returned yet. */
   asking: Promise<string> | undefined;
   /** How many asks have failed, or named nobody. */
   failures = 0;
+  /** How often `forget()` has been called. What was asked for under a lower count must not be delivered. */
+  forgets = 0;
+  isSignedOut = false;
+  /** Whether no ask has named a person since the last `forget()`. */
+  #isInDoubt = false;
   readonly #source: TokenSource;
 
   constructor(source: TokenSource) {
@@ -32,13 +42,30 @@ export class Tokens {
     return typeof this.#source !== "string";
   }
 
+  /** Listens to `forget()`, if the function is from `cachedToken`, until the returned function is called. */
+  listen(): () => void {
+    const clients = (this.#source as { [CLIENTS]?: Set<() => void> })[CLIENTS];
+    const tell = (): void => {
+      this.forgets++;
+      this.#isInDoubt = true;
+      this.#emit("forgotten");
+    };
+    clients?.add(tell);
+    return () => void clients?.delete(tell);
+  }
+
   get(): Promise<string> {
     if (typeof this.#source === "string") return Promise.resolve(clean(this.#source));
     if (this.asking) return this.asking;
+    const { forgets } = this;
     const asking: Promise<string> = ask(this.#source).then(
       (token) => {
         // An abandoned ask may name a person who has signed out since.
         if (this.asking !== asking) throw tokenIsLate();
+        if (forgets !== this.forgets) {
+          this.asking = undefined;
+          return this.get();
+        }
         this.#note(personOf(token));
         this.asking = undefined;
         return token;
@@ -62,12 +89,31 @@ export class Tokens {
     if (this.asking !== asking) return;
     this.asking = undefined;
     this.failures++;
+    if (this.#isInDoubt) this.#setSignedOut(true);
   }
 
   #note(person: Person | undefined): void {
-    if (person === undefined) return void this.failures++;
+    if (person === undefined) {
+      this.failures++;
+      // If no token has ever named a person, a proxy may exchange them, and only a node can tell junk.
+      this.#isInDoubt &&= this.person !== undefined;
+      return this.#setSignedOut(this.#isInDoubt);
+    }
     this.person = person;
+    this.#isInDoubt = false;
     for (const watcher of [...this.watchers]) watcher(person);
+    // The watchers have removed what belongs to another person, so the rest may be shown again.
+    this.#setSignedOut(false);
+  }
+
+  #setSignedOut(isSignedOut: boolean): void {
+    if (isSignedOut === this.isSignedOut) return;
+    this.isSignedOut = isSignedOut;
+    this.#emit(isSignedOut ? "signedOut" : "signedIn");
+  }
+
+  #emit(event: TokenEvent): void {
+    for (const observer of [...this.observers]) observer(event);
   }
 }
 

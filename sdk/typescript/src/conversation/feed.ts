@@ -3,6 +3,7 @@ import { acting, Actor, type Person } from "../calls/actor.js";
 import type { CallOptions } from "../calls/settings.js";
 import { fromThrown } from "../calls/status.js";
 import { isTemporary, pause } from "../calls/temporary.js";
+import type { TokenEvent } from "../calls/tokens.js";
 import { amend, type ErrorCode, type EunoeError } from "../error.js";
 import type * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
 import type { Chat } from "../services/chat.js";
@@ -15,6 +16,11 @@ const CLOSED_POLL_MS = 15_000;
 const UNREADABLE: readonly ErrorCode[] = ["NOT_FOUND", "PERMISSION_DENIED", "FAILED_PRECONDITION"];
 
 export type FeedEvent = "message" | "change" | "reset" | "typing" | "closed";
+
+/** `token` is only for the SDK's own handlers. */
+interface FeedEvents extends Pick<ConversationEvents, FeedEvent> {
+  token: TokenEvent;
+}
 
 /** The settings of a handler. */
 export interface Listening {
@@ -34,7 +40,7 @@ export interface Page {
 }
 
 interface Listener extends Listening {
-  event: FeedEvent;
+  event: keyof FeedEvents;
   handler: (value: never) => void;
   /** The sequence number of the next message that it needs. */
   next: bigint;
@@ -45,7 +51,8 @@ interface Listener extends Listening {
 /** What has happened while a page was being read. */
 interface Meanwhile {
   messages: Map<string, pb.Message>;
-  hasReset: boolean;
+  /** Whether content was erased or withheld, or the token forgotten. */
+  isOutdated: boolean;
 }
 
 export class Feed implements Subscriber {
@@ -72,9 +79,9 @@ export class Feed implements Subscriber {
   }
 
   /** Returns a function that removes the handler. The feed stops with its last one. */
-  on<Event extends FeedEvent>(
+  on<Event extends keyof FeedEvents>(
     event: Event,
-    handler: (value: ConversationEvents[Event]) => void,
+    handler: (value: FeedEvents[Event]) => void,
     settings: Listening = {},
   ): () => void {
     const listener: Listener = { ...settings, event, handler, next: (settings.after ?? 0n) + 1n };
@@ -123,12 +130,12 @@ export class Feed implements Subscriber {
     use: (messages: PlainMessage[], page: Page) => void,
   ): Promise<void> {
     for (let isDone = false; !isDone; ) {
-      const meanwhile: Meanwhile = { messages: new Map(), hasReset: false };
+      const meanwhile: Meanwhile = { messages: new Map(), isOutdated: false };
       this.#reads.add(meanwhile);
       const page = await this.persist(fetch);
       this.#reads.delete(meanwhile);
       if (page === undefined || this.isStopped) return;
-      isDone = !meanwhile.hasReset;
+      isDone = !meanwhile.isOutdated;
       if (isDone) use(page.messages.map((it) => this.plain(meanwhile.messages.get(it.id) ?? it)), page);
     }
   }
@@ -136,6 +143,11 @@ export class Feed implements Subscriber {
   onConnection(state: ConnectionState): void {
     if (state === "stopped") this.stop();
     else if (!this.isStopped) this.report.connection(state);
+  }
+
+  onToken(event: TokenEvent): void {
+    if (event === "forgotten") for (const meanwhile of this.#reads) meanwhile.isOutdated = true;
+    this.#emit("token", event);
   }
 
   onError(error: EunoeError): void {
@@ -153,7 +165,7 @@ export class Feed implements Subscriber {
       if (event.case === "message") this.#onMessage(event.value);
       else this.#emit("change", this.plain(event.value));
     } else if (event.case === "erased" || event.case === "withheld") {
-      for (const meanwhile of this.#reads) meanwhile.hasReset = true;
+      for (const meanwhile of this.#reads) meanwhile.isOutdated = true;
       this.#emit("reset", { cause: event.case });
     } else if (event.case === "typing") {
       this.#emit("typing", { participant: plainParticipant(event.value.participant), active: event.value.active });
@@ -193,8 +205,11 @@ export class Feed implements Subscriber {
     const readAll = async (): Promise<void> => {
       do {
         await this.read(fetch, (messages, page) => {
-          for (const message of messages) this.#offer(reader, message);
-          hasMore = page.hasMore;
+          const { tokens } = this.hub.pool;
+          const forgets = tokens?.forgets;
+          // A handler may sign the person out.
+          for (const message of messages) if (forgets === tokens?.forgets) this.#offer(reader, message);
+          hasMore = page.hasMore || forgets !== tokens?.forgets;
         });
       } while (isBehind() && !this.hub.pool.isClosed);
       reader.reading = undefined;
@@ -211,7 +226,7 @@ export class Feed implements Subscriber {
     if (this.#listeners.size === 0) this.stop();
   }
 
-  #emit<Event extends FeedEvent>(name: Event, value: ConversationEvents[Event]): void {
+  #emit<Event extends keyof FeedEvents>(name: Event, value: FeedEvents[Event]): void {
     for (const { event, handler } of this.#listeners) if (event === name) notify(handler, value as never);
   }
 }

@@ -38,6 +38,7 @@ export class Follower {
     const removers = [
       this.feed.on("change", (changed) => this.#replace(changed), LASTING),
       this.feed.on("reset", () => this.#read(), LASTING),
+      this.feed.on("token", (event) => event === "forgotten" && this.#read(), LASTING),
       this.feed.on("closed", () => this.#close(), LASTING),
     ];
     this.#read();

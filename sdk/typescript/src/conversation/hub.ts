@@ -7,6 +7,7 @@ import type { Link, Pool } from "../calls/pool.js";
 import { conversationIdOf } from "../calls/requests.js";
 import { fromStatus, fromThrown } from "../calls/status.js";
 import { isTemporary, pause } from "../calls/temporary.js";
+import type { TokenEvent } from "../calls/tokens.js";
 import { amend, type EunoeError, interrupted } from "../error.js";
 import * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
 import { chooseGuide, leaderServes } from "./leaders.js";
@@ -30,6 +31,7 @@ export interface Subscriber {
   /** After `closed`, it must call `remove` or `add`. */
   onEvent(event: pb.TailConversationResponse["event"]): void;
   onConnection(state: ConnectionState): void;
+  onToken?(event: TokenEvent): void;
   /** Unless the error is `retryable`, the subscriber has been removed. */
   onError(error: EunoeError): void;
 }
@@ -75,6 +77,10 @@ export class Hub {
       if (person !== previous) this.#dismissAllBut(person);
       previous = person;
     });
+    pool.tokens?.observers.add((event) => {
+      if (event === "forgotten") this.#reconnect();
+      for (const subscriber of [...this.#entries.keys()]) subscriber.onToken?.(event);
+    });
   }
 
   /** Subscribes after a delay. A known subscriber continues from its position. */
@@ -102,6 +108,12 @@ export class Hub {
       this.#update();
     }, delayMs);
     this.#update();
+  }
+
+  /** Drops the stream. The next one asks who is signed in, also for those that wait, such as a closed conversation. */
+  #reconnect(): void {
+    this.#restart?.abort();
+    for (const entry of this.#entries.values()) if (entry.timer !== undefined) this.#later(entry, 0);
   }
 
   #dismissAllBut(person: Person | undefined): void {
@@ -156,6 +168,7 @@ export class Hub {
       const { link, transport, headers, signal, person } = attempt;
       if (differ(person, this.pool.tokens?.person)) throw interrupted("another person has signed in");
       this.#person = person;
+      const forgets = this.pool.tokens?.forgets;
       this.#dismissAllBut(person);
       const requests = this.#requests(link.streamsRequests, signal);
       const opening = transport.stream(pb.ChatService.method.tailConversations, signal, undefined, headers, requests);
@@ -164,7 +177,7 @@ export class Hub {
         const next = await call.wait(responses.next(), silenceMs, () => interrupted("the node stopped responding"));
         if (next.done) throw interrupted("the node ended the stream");
         call.progress();
-        for (const event of next.value.events) this.#deliver(event, link);
+        for (const event of next.value.events) if (forgets === this.pool.tokens?.forgets) this.#deliver(event, link);
         if (performance.now() >= this.#reviewAt) void this.#review(attempt);
       }
     } finally {

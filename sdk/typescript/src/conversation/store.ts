@@ -2,6 +2,7 @@
 import { differ, type Person } from "../calls/actor.js";
 import type { Pool } from "../calls/pool.js";
 import { newRequestId } from "../calls/requests.js";
+import type { TokenEvent } from "../calls/tokens.js";
 import { type Client, poolOf } from "../client.js";
 import type { EunoeError } from "../error.js";
 import { outboxOf, type PendingMessage } from "../hook/outbox.js";
@@ -98,6 +99,7 @@ export class Store {
       this.#wasMounted = true;
       this.#unclaimed.noteMount();
       this.#pool?.tokens?.watchers.add(this.#onPerson);
+      this.#pool?.tokens?.observers.add(this.#onToken);
       this.#identify();
     }
     return () => {
@@ -108,6 +110,7 @@ export class Store {
 
   #unmount(): void {
     this.#pool?.tokens?.watchers.delete(this.#onPerson);
+    this.#pool?.tokens?.observers.delete(this.#onToken);
     this.#search?.abort();
     this.#visit?.stop();
     this.#status = STARTING;
@@ -146,6 +149,20 @@ export class Store {
     else this.#enter(person);
   };
 
+  readonly #onToken = (event: TokenEvent): void => {
+    const pool = this.#pool;
+    if (event !== "forgotten") return this.#publish();
+    if (!this.#visit || !pool) return;
+    // A visit may have no stream that would ask. The answer reaches `#onPerson`.
+    this.#search?.abort();
+    const { signal } = (this.#search = new AbortController());
+    const search = async (): Promise<void> => {
+      await sleep(0, signal);
+      await whoIsSignedIn(this.client, pool, signal);
+    };
+    void persist(search, () => undefined, signal);
+  };
+
   #leave(): void {
     const visit = this.#visit;
     this.#visit = undefined;
@@ -177,9 +194,10 @@ export class Store {
   }
 
   #snapshot(): LiveConversation {
-    const visit = this.#subscribers.size > 0 ? this.#visit : undefined;
+    const isSignedOut = this.#pool?.tokens?.isSignedOut === true;
+    const visit = this.#subscribers.size > 0 && !isSignedOut ? this.#visit : undefined;
     const { view, conversation, connection, error } = visit ?? this.#status;
-    const shown = visit?.outbox.shownTo(visit) ?? { pending: this.#unclaimed.messages };
+    const shown = visit?.outbox.shownTo(visit) ?? { pending: isSignedOut ? [] : this.#unclaimed.messages };
     return { ...view, ...shown, conversation, connection, error, ...this.#actions };
   }
 

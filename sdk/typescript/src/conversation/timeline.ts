@@ -1,5 +1,6 @@
 // Keeps the view of a conversation current, and deletes the content that Eunoe no longer serves.
 import type { CallOptions } from "../calls/settings.js";
+import type { TokenEvent } from "../calls/tokens.js";
 import { ContentState, ConversationState } from "../generated/eunoe/chat/v1/chat_pb.js";
 import { readBackward } from "./backward.js";
 import { type ConversationView, GONE, LOADING } from "./events.js";
@@ -38,6 +39,7 @@ export class Timeline {
     this.#removers = [
       feed.on("change", (changed) => this.#set({}, this.#rows.map((it) => (it.id === changed.id ? changed : it))), LASTING),
       feed.on("reset", ({ cause }) => this.#reset(cause === "gone"), LASTING),
+      feed.on("token", (event) => this.#onToken(event), LASTING),
       feed.on("closed", () => this.#close(), LASTING),
     ];
     this.#loading = this.#load();
@@ -106,12 +108,24 @@ export class Timeline {
 
   /** The event does not name the content, so this reads all of it again. */
   #reset(isGone: boolean): void {
-    this.#resets++;
-    this.#removeReader?.();
+    this.#outdate();
     if (isGone) return this.#replace(GONE, []);
-    this.#count = Math.min(RELOAD_MAX, Math.max(this.#count, this.view.messages.length));
     if (this.view.state !== "loading") this.#outdated ??= setTimeout(() => this.#replace(LOADING, []), OUTDATED_MS);
     this.#loading = this.#load();
+  }
+
+  #onToken(event: TokenEvent): void {
+    if (event === "signedIn") this.#reset(false);
+    if (event !== "signedOut") return;
+    this.#outdate();
+    this.#replace(LOADING, []);
+  }
+
+  /** Stops adding to the view, and notes how much of it to read again. */
+  #outdate(): void {
+    this.#resets++;
+    this.#removeReader?.();
+    this.#count = Math.min(RELOAD_MAX, Math.max(this.#count, this.view.messages.length));
   }
 
   #close(): void {
