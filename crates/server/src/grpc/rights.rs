@@ -127,8 +127,9 @@ impl Rights {
     async fn shown(
         &self,
         caller: ClientIdentity,
-        body: proto::RecordNoticeShownRequest,
+        mut body: proto::RecordNoticeShownRequest,
     ) -> ApiResult<proto::RecordNoticeShownResponse> {
+        own::subject(&caller, &mut body.subject);
         let tenant = tenant_for(&caller, &body.tenant, Some(&body.subject))?;
         self.chat.count_write(&tenant, &auth::accessor(&caller)).await?;
         self.service.record_notice_shown(&tenant, body).await
@@ -164,8 +165,9 @@ impl Rights {
     async fn consent(
         &self,
         caller: ClientIdentity,
-        body: proto::RecordConsentRequest,
+        mut body: proto::RecordConsentRequest,
     ) -> ApiResult<proto::RecordConsentResponse> {
+        own::subject(&caller, &mut body.subject);
         let tenant = tenant_for(&caller, &body.tenant, Some(&body.subject))?;
         let caller = auth::accessor(&caller);
         self.chat.count_write(&tenant, &caller).await?;

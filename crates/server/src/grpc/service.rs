@@ -33,7 +33,7 @@ pub(super) fn tenant_for(
 /// module `proto`, and `[Message]` is a stream of them. Every method requires an authenticated caller.
 ///
 /// * `method(Request) -> Response;` checks the tenant and calls the method of the same name on the field
-///   `service`. `Request.field` marks the field that names a person, and `, accessor` passes the caller too.
+///   `service`. `Request.field` marks the field that names a person, by default the caller, and `, accessor` passes the caller too.
 ///   `Response in field` calls another field.
 /// * `method(Request) -> Response = handler(caller, body);` calls a method of the type itself, which lists the
 ///   arguments that it takes. It checks the tenant.
@@ -96,6 +96,10 @@ macro_rules! service {
         @call $this:ident, $caller:ident, $body:ident,
         $method:ident[$($subject:ident)?][$($describe:ident)?][$field:ident]
     ) => {{
+        $(
+            let mut $body = $body;
+            $crate::grpc::own::subject(&$caller, &mut $body.$subject);
+        )?
         let subject = None $(.or(Some($body.$subject.as_str())))?;
         let tenant = $crate::grpc::service::tenant_for(&$caller, &$body.tenant, subject)?;
         $this.$field.$method(&tenant, $body $(, &$crate::grpc::auth::$describe(&$caller))?).await
