@@ -122,7 +122,8 @@ impl RocksOptions {
         options.set_keep_log_file_num(2);
         options.set_stats_dump_period_sec(0);
         options.set_stats_persist_period_sec(0);
-        options.set_max_manifest_file_size(16 << 20);
+        // Every snapshot, and so every scheduled backup, copies the whole manifest. RocksDB raises this for a large state.
+        options.set_max_manifest_file_size(64 << 10);
         // By default five groups would preallocate 20 MB, more than all the data of a small realm.
         options.set_manifest_preallocation_size(64 << 10);
         Ok(())

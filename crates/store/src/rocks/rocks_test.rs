@@ -357,3 +357,20 @@ fn a_state_of_another_format_is_refused() {
     fs::remove_file(&format).unwrap();
     assert!(storage.states().open(A).is_err());
 }
+
+#[test]
+fn the_manifest_that_every_snapshot_copies_does_not_grow_with_the_flushes() {
+    let storage = TestStorage::new();
+    let engine = storage.states().open(A).unwrap();
+    for number in 0..1_500u32 {
+        let changes = Changes::from([(vec![1], Some(number.to_be_bytes().to_vec()))]);
+        engine.commit(changes, b"1").unwrap();
+        engine.flush().unwrap();
+    }
+    let copy = storage.root.path().join("copy");
+    engine.checkpoint(&copy).unwrap();
+    let mut files = fs::read_dir(copy).unwrap().map(Result::unwrap);
+    let manifest = files.find(|file| file.file_name().to_string_lossy().starts_with("MANIFEST"));
+    let bytes = manifest.unwrap().metadata().unwrap().len();
+    assert!(bytes < 100_000, "{bytes}");
+}
