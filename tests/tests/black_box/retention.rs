@@ -15,6 +15,7 @@ use eunoe_tests::scan::Needles;
 use eunoe_tests::wait::{until, until_true};
 use eunoe_types::ConversationId;
 
+use crate::common::tenant::Tenant;
 use crate::erasure::{
     MESSAGES, PURPOSE, TENANT, append_text, assert_erased, assert_intact, create_chat, erase, reason,
     subject, visitor, wait_for,
@@ -256,4 +257,49 @@ async fn after_purged_the_bytes_are_in_no_file_of_any_node() {
         assert_eq!(found, [], "node {node} still has erased ciphertext");
         assert!(!live_needles.find_below(&cluster.node_dir(node)).0.is_empty());
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn redacted_and_edited_text_leaves_the_files_without_an_erasure() {
+    let mut cluster = Cluster::start_with(Setup {
+        nodes: 1,
+        arguments: &["--epoch-period", "86400", "--purge-deadline", "4"],
+        ..Setup::default()
+    })
+    .await;
+    let chat = create_chat(&cluster.client(TENANT).await, "anna").await;
+    cluster.stop().await;
+    let stored = envelopes(&cluster.node_dir(1), DATA_GROUPS, ConversationId(kid(&chat).0));
+    let replaced = Needles::new(&stored[..2]);
+    let is_stored =
+        |cluster: &Cluster, needles: &Needles| !needles.find_below(&cluster.node_dir(1)).0.is_empty();
+    assert!(is_stored(&cluster, &replaced));
+    cluster.restart(&[1]).await;
+    // A node rewrites its files once after a start, whatever has changed.
+    let rewrites = || {
+        cluster
+            .log(1)
+            .matches("purged of redacted and edited content")
+            .count()
+    };
+    let waiting = cluster.node_dir(1).join("unpurged-since");
+    let before = rewrites();
+    until_true("the first rewrite is over", async || rewrites() > before).await;
+
+    let shop = Tenant::new(&cluster, TENANT);
+    shop.run(&format!("redact --id {chat} --seq 1 --reason sensitive"))
+        .await;
+    shop.run(&format!("edit --id {chat} --seq 2 --text better")).await;
+    let before = rewrites();
+    until_true("the node notices the changes", async || {
+        waiting.exists() || rewrites() > before
+    })
+    .await;
+    until_true("a rewrite has covered them", async || {
+        !waiting.exists() || rewrites() > before + 1
+    })
+    .await;
+    cluster.stop().await;
+    assert!(!is_stored(&cluster, &replaced));
+    assert!(is_stored(&cluster, &Needles::new(&stored[2..])));
 }

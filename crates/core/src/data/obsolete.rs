@@ -68,6 +68,18 @@ impl ObsoleteKeys {
         self.prefixes.is_none()
     }
 
+    /// Whether one of these keys may have had ciphertext.
+    pub fn may_have_ciphertext(&self) -> bool {
+        // There are few tables and up to many thousand prefixes.
+        let is_noted = |known: &BTreeSet<Prefix>, table| {
+            known.range([table, 0, 0]..=[table, 0xff, 0xff]).next().is_some()
+        };
+        let mut tables = (0..=u8::MAX).filter(|table| !TABLES_WITHOUT_CIPHERTEXT.contains(table));
+        self.prefixes
+            .as_ref()
+            .is_none_or(|known| tables.any(|table| is_noted(known, table)))
+    }
+
     /// Whether this includes `key`.
     pub fn contains(&self, key: &[u8]) -> bool {
         let has_key =
@@ -257,6 +269,14 @@ mod tests {
         let single: [KeyRange; 1] = [(vec![0x10, 1, 1], vec![0x14, 0x3f, 8])];
         assert_eq!(obsolete.ranges(quarter(), 1), single);
         assert!(ObsoleteKeys::none().ranges(quarter(), 8).is_empty());
+    }
+
+    #[test]
+    fn a_deleted_row_of_an_index_had_no_ciphertext() {
+        let index = vec![table::ACTIVITY, 1, 2];
+        assert!(!deleted([index.clone()]).may_have_ciphertext());
+        assert!(deleted([index, MessageRow::key(&ID, Seq(1))]).may_have_ciphertext());
+        assert!(ObsoleteKeys::all().may_have_ciphertext());
     }
 
     #[test]

@@ -4,7 +4,8 @@
 //! Deleted or replaced data remains in the state's tables, in its snapshots and in the Raft log. The key
 //! ranges that hold it are therefore rewritten in steps, a new snapshot replaces the old ones, and the Raft
 //! log is purged up to it and continues in new files. This can mean rewriting the whole state, so a node
-//! batches erasures for half of the purge deadline, or less if a compaction was slow.
+//! batches erasures for half of the purge deadline, or less if a compaction was slow. Redacted and edited content
+//! has the same deadline, and no attestation.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +24,8 @@ use eunoe_types::Fault;
 use eunoe_types::sabotage::{self, Sabotage};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::rewrite::{COMPACTION_MAX, StepError, compact_group, free_space};
+use super::replaced::{Moment, Replaced};
+use super::rewrite::{COMPACTION_MAX, StepError, compact_group, free_space, replace_snapshots};
 use super::trimmed::Trimmed;
 
 /// How often a node checks for a compaction or attestation that is due.
@@ -34,6 +36,13 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 const LOW_BYTES: u64 = 64 << 20;
 /// How often such a node frees obsolete tables.
 const FREEING_INTERVAL: Duration = Duration::from_secs(30);
+
+/// Why the files are rewritten.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Occasion {
+    Erased,
+    Replaced,
+}
 
 /// This process's compaction state.
 struct ForcedCompaction {
@@ -54,6 +63,7 @@ struct ForcedCompaction {
     took: Option<Duration>,
     /// Whether the disk is at or near its reserve, so that writes wait for the space of erased data.
     needs_space: bool,
+    replaced: Replaced,
 }
 
 /// Runs forced compactions for as long as the node runs.
@@ -71,7 +81,11 @@ pub(crate) async fn compact(shared: Arc<NodeContext>, raft: RaftNode) -> Result<
             free_space(&shared).await?;
             freeing_due = Instant::now() + FREEING_INTERVAL;
         }
-        match compaction.step(&shared, &raft).await {
+        let stepped = match compaction.step(&shared, &raft).await {
+            Ok(false) => compaction.purge_replaced(&shared, &raft).await,
+            stepped => stepped,
+        };
+        match stepped {
             Ok(true) => continue,
             Ok(false) => {}
             Err(StepError::Fatal(error)) => return Err(error),
@@ -96,16 +110,36 @@ impl ForcedCompaction {
             deadline,
             took: None,
             needs_space: false,
+            replaced: Replaced::default(),
         }
     }
 
-    /// Returns how long to batch erasures. It leaves twice the duration of the longest compaction before
+    /// Returns how long to batch erasures.
+    fn batching_delay(&self) -> Duration {
+        match self.needs_space {
+            true => Duration::ZERO,
+            false => self.longest_delay(),
+        }
+    }
+
+    /// Rewrites the files if they have had replaced content for long enough, and returns whether it did.
+    async fn purge_replaced(
+        &mut self,
+        shared: &Arc<NodeContext>,
+        raft: &RaftNode,
+    ) -> Result<bool, StepError> {
+        let age = self.replaced.age(shared).await?;
+        let is_due = age.is_some_and(|age| age >= self.longest_delay());
+        if is_due {
+            self.rewrite_files(shared, raft, Occasion::Replaced).await?;
+        }
+        Ok(is_due)
+    }
+
+    /// Returns how long a compaction may wait. It leaves twice the duration of the longest compaction before
     /// the deadline, because the state has grown and other nodes compact at the same time. A process that has
     /// not compacted yet has no estimate and starts early.
-    fn batching_delay(&self) -> Duration {
-        if self.needs_space {
-            return Duration::ZERO;
-        }
+    fn longest_delay(&self) -> Duration {
         let Some(took) = self.took else {
             return self.deadline / 4;
         };
@@ -242,6 +276,20 @@ impl ForcedCompaction {
         removed: u64,
     ) -> Result<(), StepError> {
         let installed = shared.installed();
+        self.rewrite_files(shared, raft, Occasion::Erased).await?;
+        self.record_compaction(installed);
+        self.removed = removed;
+        Ok(())
+    }
+
+    /// Replaces every file that has obsolete ciphertext.
+    async fn rewrite_files(
+        &mut self,
+        shared: &Arc<NodeContext>,
+        raft: &RaftNode,
+        occasion: Occasion,
+    ) -> Result<(), StepError> {
+        let moment = Moment::now();
         let started = Instant::now();
         // Include the control group: its state held key tree rows that can unwrap erased keys.
         let mut ranges = 0_usize;
@@ -249,21 +297,29 @@ impl ForcedCompaction {
         let stored = Vec::from_iter(shared.groups()?.local().iter().map(GroupHandle::id));
         // One handle at a time, because a replica is not deleted while it is held.
         for group in stored.into_iter().filter_map(|id| shared.group(id)) {
+            // It has no content, but the Raft log that all groups share is purged only up to new snapshots.
+            if occasion == Occasion::Replaced && group.id().is_control() {
+                replace_snapshots(shared, &group).await?;
+                continue;
+            }
             let (count, is_whole) = compact_group(shared, &group).await?;
             ranges += count;
             whole_groups += usize::from(is_whole);
         }
         let compacted = timeout(COMPACTION_MAX, raft.compact_log()).await;
         compacted.map_err(|_| StepError::TooLong)??;
-        self.record_compaction(installed);
-        self.removed = removed;
+        self.replaced.note_rewrite(shared, moment).await?;
         let took = started.elapsed();
         self.took = self.took.max(Some(took));
+        let of = match occasion {
+            Occasion::Erased => "erased data",
+            Occasion::Replaced => "redacted and edited content",
+        };
         tracing::info!(
             seconds = took.as_secs(),
             ranges,
             whole_groups,
-            "this node's files are purged of erased data"
+            "this node's files are purged of {of}"
         );
         Ok(())
     }

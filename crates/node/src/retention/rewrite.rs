@@ -153,7 +153,10 @@ async fn available(shared: &NodeContext) -> Result<Option<u64>, NodeError> {
 
 /// Replaces all snapshots of a group with a new one. This is needed even if no range was rewritten: the Raft
 /// log may hold ciphertext that never reached the state.
-async fn replace_snapshots(shared: &Arc<NodeContext>, group: &GroupHandle) -> Result<(), StepError> {
+pub(super) async fn replace_snapshots(
+    shared: &Arc<NodeContext>,
+    group: &GroupHandle,
+) -> Result<(), StepError> {
     let mut limit = SNAPSHOT_TIMEOUT;
     while limit < COMPACTION_MAX {
         let at = new_position(shared, group).await?;

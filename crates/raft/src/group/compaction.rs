@@ -20,6 +20,12 @@ impl GroupHandle {
         self.inner.state.start_rewrite()
     }
 
+    /// Whether a data group may have overwritten or deleted ciphertext since the last
+    /// [`start_rewrite`](Self::start_rewrite). That is unknown, and so true, after a start or a snapshot install.
+    pub fn has_obsolete_ciphertext(&self) -> bool {
+        self.inner.state.has_obsolete_ciphertext()
+    }
+
     /// Records that all keys of the last [`start_rewrite`](Self::start_rewrite) are rewritten. Without this
     /// call, the next rewrite includes them again.
     pub fn finish_rewrite(&self) {

@@ -46,6 +46,9 @@ pub(crate) trait GroupState: Send + Sync + 'static {
     /// call. Only one rewrite at a time.
     fn start_rewrite(&self) -> ObsoleteKeys;
 
+    /// Whether ciphertext may have been overwritten or deleted since the last rewrite started.
+    fn has_obsolete_ciphertext(&self) -> bool;
+
     /// Rewrites about `bytes` of a key range, so that no previously overwritten or deleted value remains. Returns the
     /// key at which it stopped.
     fn rewrite(&self, from: &[u8], to: &[u8], bytes: u64) -> Result<Vec<u8>, Fault>;
@@ -209,6 +212,10 @@ impl<F: StateFactory> GroupState for Slot<F> {
         let changed = std::mem::replace(&mut unpurged.changed, ObsoleteKeys::none());
         unpurged.rewriting.merge(changed);
         unpurged.rewriting.clone()
+    }
+
+    fn has_obsolete_ciphertext(&self) -> bool {
+        self.unpurged().changed.may_have_ciphertext()
     }
 
     fn finish_rewrite(&self) {
