@@ -26,6 +26,9 @@ use crate::tally::Tally;
 
 /// Maximum number of concurrent uploads, well below a node's limit for one tenant.
 const UPLOADS_MAX: usize = 8;
+const AFTER_LOSS: &str = "may bring redacted or corrected text back if it was imported before the cluster's restore or \
+                          recovery: repeat the changes that were made after the last export of the key trees, or before \
+                          release 0.4.0";
 /// The warning for a line whose origin is not stored.
 const NOT_REMEMBERED: &str = "is not remembered until the cluster is fully upgraded; after an erasure, \
                               importing it without --erased would store it again";
@@ -184,6 +187,9 @@ impl Opener {
                 return Err(unsupported());
             }
             self.tally.warnings().add(chat.place, "line", NOT_REMEMBERED);
+        }
+        if created.conversation.after_loss {
+            self.tally.warnings().add(chat.place, "line", AFTER_LOSS);
         }
         Ok(Some((created.conversation, created.created)))
     }

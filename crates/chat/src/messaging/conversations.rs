@@ -69,6 +69,8 @@ pub struct DeskView {
     pub removed: Vec<usize>,
     /// The participants who had been removed before an import created the conversation again.
     pub lost_removals: Vec<usize>,
+    /// For an import: whether the cluster has ever lost data.
+    pub after_loss: bool,
     /// Labels and custom fields.
     pub details: Details,
     /// The purposes of those, and of a changed title.

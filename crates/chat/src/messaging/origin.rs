@@ -126,6 +126,7 @@ impl ChatService {
         if self.context.incarnation(groups.last_recovery())? == Incarnation(1) {
             return Ok(());
         }
+        view.desk.after_loss = true;
         self.context.barriers(&id).await?;
         for (at, row) in groups.of(&id).ask(ParticipantsOf(id)).await?.iter().enumerate() {
             let entries = self

@@ -81,13 +81,22 @@ pub struct Journal<'a> {
 }
 
 impl Journal<'_> {
-    /// Whether it is kept. Only a tenant with rules confirms a restore.
+    /// Only a tenant with rules confirms a restore.
+    fn has_rules(self) -> ApiResult<bool> {
+        let control = self.records.groups.control();
+        Ok(control
+            .with_view(|view| control::rights(view, &self.tenant))??
+            .is_some())
+    }
+
+    /// Whether it has the entries that only a confirmation reads.
     pub(crate) async fn is_kept(self, capability: Capability) -> ApiResult<bool> {
-        let groups = self.records.groups;
-        let rules = groups
-            .control()
-            .with_view(|view| control::rights(view, &self.tenant))??;
-        Ok(rules.is_some() && groups.is_in_use(self.owner)? && self.records.supports(capability).await?)
+        let records = self.records;
+        Ok(
+            self.has_rules()?
+                && records.groups.is_in_use(self.owner)?
+                && records.supports(capability).await?,
+        )
     }
 
     pub(crate) fn write_of(self, entry: Entry) -> ApiResult<RecordWrite> {
@@ -106,17 +115,17 @@ impl Journal<'_> {
             .map_err(Fault::from)?)
     }
 
-    /// Records a change of a message that has taken effect.
+    /// Records a change of a message that has taken effect. A tenant without rules needs it too, because a repeated
+    /// import would store a lost message's text again. Its entry is not binding, which would block it after a restore.
     pub(crate) async fn record(self, entry: Entry) -> ApiResult<()> {
-        match self.is_kept(Capability::Journal).await? {
-            true => {
-                Box::pin(
-                    self.records
-                        .write_binding(self.tenant, vec![self.write_of(entry)?]),
-                )
-                .await
-            }
-            false => Ok(()),
+        let records = self.records;
+        if !records.groups.is_in_use(self.owner)? || !records.supports(Capability::Journal).await? {
+            return Ok(());
+        }
+        let writes = vec![self.write_of(entry)?];
+        match self.has_rules()? {
+            true => Box::pin(records.write_binding(self.tenant, writes)).await,
+            false => Box::pin(records.write_control(self.tenant, writes)).await,
         }
     }
 

@@ -212,6 +212,7 @@ pub(super) fn conversation(view: ConversationView) -> proto::Conversation {
         assignee,
         former_participants,
         lost_removals,
+        after_loss: desk.after_loss,
         read_markers,
         labels: desk.details.labels,
         fields: desk.details.fields,

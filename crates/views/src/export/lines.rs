@@ -355,6 +355,7 @@ pub(super) fn conversation(conversation: &Conversation) -> Value {
         detail_purposes: _,
         // Only a creation returns them.
         lost_removals: _,
+        after_loss: _,
     } = conversation;
     let people = |people: &[Participant]| people.iter().map(person).collect::<Value>();
     let markers = read_markers.iter().map(|ReadMarker { participant, seq }| {

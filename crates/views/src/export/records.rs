@@ -233,6 +233,7 @@ pub(super) fn conversation(l: Language, number: u64, conversation: &Conversation
         detail_purposes: _,
         // Only a creation returns them.
         lost_removals: _,
+        after_loss: _,
     } = conversation;
     let people = |people: &[Participant]| join(people.iter().map(|each| person(l, each, subject)));
     let fields = fields

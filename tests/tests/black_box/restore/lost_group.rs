@@ -287,3 +287,44 @@ async fn importing_a_file_again_after_a_recovery_undoes_no_erasure_and_no_remova
     shop.run(&format!("import {}", shop.write("new.jsonl", &chat(99))))
         .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_import_restores_no_redacted_text_of_a_tenant_without_rules() {
+    const CHATS: usize = 16;
+    let world = five_nodes().await;
+    let shop = Tenant::new(&world.cluster, "plain");
+    let set = world.operate(&["backup"]).await["sets"][0]["name"].clone();
+    let turns = ["xylophone", "secret"].map(|text| json!({"from": "visitor", "text": text}));
+    let chat = |n| {
+        format!(
+            "{}\n",
+            json!({"id": format!("c{n}"), "visitor": format!("v{n}"), "turns": turns})
+        )
+    };
+    let file = shop.write("chats.jsonl", &String::from_iter((0..CHATS).map(chat)));
+    assert!(
+        !shop
+            .run(&format!("import {file}"))
+            .await
+            .to_string()
+            .contains("redacted")
+    );
+    for n in 0..CHATS {
+        shop.run(&format!("redact --seq 2 --reason sensitive --ref c{n}"))
+            .await;
+    }
+    world.cluster.kill(4).await;
+    world.cluster.kill(5).await;
+    let from = set.as_str().unwrap();
+    let recover = format!("recover-group 2 --lost 4,5 --accept-data-loss --from {from}");
+    operate(&world.cluster, &recover).await;
+
+    let counts = shop.run(&format!("import {file}")).await;
+    assert!(counts["conversations"] != 0, "{counts}");
+    assert!(
+        counts["warnings"].to_string().contains("may bring redacted"),
+        "{counts}"
+    );
+    assert_eq!(shop.lines("search xylophone").await.len(), CHATS);
+    assert_eq!(shop.lines("search secret").await.len(), 0);
+}

@@ -54,6 +54,7 @@ impl Line {
             detail_purposes,
             // Only a creation returns them.
             lost_removals: _,
+            after_loss: _,
             // An import renumbers the messages, and its format has no read markers.
             head_seq: _,
             read_markers: _,
