@@ -7,9 +7,9 @@ use std::sync::atomic::AtomicBool;
 use eunoe_core::control::BackupSetKind;
 use eunoe_types::Realm;
 use object_store::ObjectStore;
-use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 
+use crate::directory::{DirectoryStore, SHORT_CALL};
 use crate::{BackupError, S3Location};
 
 /// The file whose presence marks a backup set as complete.
@@ -43,6 +43,8 @@ pub struct Destination {
     pub(crate) root: Path,
     /// Its path, if it is a directory.
     pub(crate) directory: Option<PathBuf>,
+    /// Runs the calls to that directory.
+    pub(crate) files: DirectoryStore,
     pub(crate) realm: Realm,
     /// Whether it has answered that it does not implement copies.
     pub(crate) cannot_copy: Arc<AtomicBool>,
@@ -51,11 +53,13 @@ pub struct Destination {
 impl Destination {
     /// Opens a destination. A missing one is only detected on first use.
     pub fn open(location: &DestinationLocation, realm: Realm) -> Result<Self, BackupError> {
+        let files = DirectoryStore::default();
         Ok(match location {
             DestinationLocation::Directory(directory) => Self {
-                store: Arc::new(LocalFileSystem::new().with_fsync(true)),
+                store: Arc::new(files.clone()),
                 root: Path::from_absolute_path(directory).map_err(object_store::Error::from)?,
                 directory: Some(directory.clone()),
+                files,
                 realm,
                 cannot_copy: Arc::default(),
             },
@@ -63,10 +67,19 @@ impl Destination {
                 store: Arc::new(location.client()?),
                 root: Path::from(location.prefix.as_str()),
                 directory: None,
+                files,
                 realm,
                 cannot_copy: Arc::default(),
             },
         })
+    }
+
+    /// Runs a short file operation on the destination's directory. It fails instead of blocking for long.
+    pub async fn in_directory<T: Send + 'static>(
+        &self,
+        run: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, BackupError> {
+        self.files.run(SHORT_CALL, || Ok(run())).await
     }
 
     /// The directory of a backup set.

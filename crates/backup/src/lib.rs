@@ -17,7 +17,9 @@
 //! Scheduled sets share their files, and have another layout (`series`).
 #![forbid(unsafe_code)]
 
+mod damage;
 mod destination;
+mod directory;
 mod error;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
@@ -30,11 +32,12 @@ mod transfer;
 mod unchanged;
 mod upload_id;
 
+pub use damage::Damage;
 pub use destination::{Destination, DestinationLocation};
-pub use error::BackupError;
+pub use error::{BackupError, FULL};
 pub use listing::{ListedBackupSet, newest_if_damaged};
 pub use manifest::{Header, Part, SetManifest, Shared, SharedPart};
 pub use s3::{KeyFiles, KeyId, S3Credentials, S3Location, read_secret};
-pub use series::{Base, Removal, SeriesContents, SeriesIndex};
+pub use series::{Base, Removal, Reuse, SeriesContents, SeriesIndex};
 pub use transfer::{Source, Stored, WrittenBackupSet};
 pub use upload_id::UploadId;

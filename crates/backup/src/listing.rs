@@ -14,7 +14,7 @@ use object_store::{ObjectStore as _, ObjectStoreExt as _};
 use sha2::{Digest as _, Sha256};
 
 use crate::destination::{MANIFEST, REALM, is_own_entry};
-use crate::error::in_directory;
+use crate::directory::SHORT_CALL;
 use crate::removal::REMOVED;
 use crate::series::SetName;
 use crate::{BackupError, Destination, Header, SetManifest};
@@ -24,7 +24,7 @@ const SETS_MAX: usize = 1_000;
 /// The maximum number of backup sets of one kind to consider, of all realms, newest first.
 const NAMES_MAX: usize = 100_000;
 /// The maximum size of a manifest.
-const MANIFEST_BYTES_MAX: u64 = 64 << 20;
+pub(crate) const MANIFEST_BYTES_MAX: u64 = 64 << 20;
 
 /// The name of a backup set, and of its manifest if it is scheduled.
 type AnyName = (String, Option<SetName>);
@@ -64,6 +64,14 @@ impl Destination {
         let started = names.iter().filter_map(|name| Header::parse_name(name));
         let own = started.filter(|(_, by)| *by == node);
         Ok(own.map(|(created, _)| created).max())
+    }
+
+    /// Like [`Self::latest_by`], for all nodes.
+    pub(crate) async fn latest(&self, kind: BackupSetKind) -> Result<Option<TimeMs>, BackupError> {
+        let last = self.names(kind).await?.pop_last();
+        Ok(last
+            .and_then(|name| Header::parse_name(&name))
+            .map(|(created, _)| created))
     }
 
     /// Whether the destination has the complete backup set of this export of the key trees.
@@ -145,7 +153,7 @@ impl Destination {
         if let Some(directory) = &self.directory {
             // The store's listing fails on a name that is no valid object name, and omits unfinished files.
             let sets = directory.join(kind.name());
-            return in_directory(move || names_in(&sets)).await;
+            return self.files.run(SHORT_CALL, move || names_in(&sets)).await;
         }
         let dir = self.root.clone().join(kind.name());
         let mut names = BTreeSet::new();

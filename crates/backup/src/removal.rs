@@ -10,7 +10,7 @@ use object_store::path::Path;
 use object_store::{Error, ObjectStore as _, ObjectStoreExt as _, PutPayload};
 
 use crate::destination::{GROUP, MANIFEST, REALM, is_own_entry};
-use crate::error::in_directory;
+use crate::directory::LONG_CALL;
 use crate::listing::entries;
 use crate::{BackupError, Destination};
 
@@ -35,7 +35,7 @@ impl Destination {
         match &self.directory {
             Some(directory) => {
                 let set = directory.join(kind.name()).join(name);
-                in_directory(move || remove_directory(&set)).await
+                self.files.run(LONG_CALL, move || remove_directory(&set)).await
             }
             None => self.remove_objects(dir).await,
         }

@@ -277,7 +277,7 @@ impl Destination {
                 let data: Bytes = match self.store.get_range(&path, offset..end).await {
                     Ok(data) => data,
                     Err(error) => {
-                        return Err(self.damage(set, &path, file).await.unwrap_or(error.into()));
+                        return Err(self.explain(set, &path, file).await.unwrap_or(error.into()));
                     }
                 };
                 let bytes = data.len() as u64;
@@ -299,7 +299,7 @@ impl Destination {
     }
 
     /// Explains a failed download if the file is missing or too short although its backup set is still there.
-    async fn damage(&self, set: &SetManifest, path: &Path, file: &FileEntry) -> Option<BackupError> {
+    async fn explain(&self, set: &SetManifest, path: &Path, file: &FileEntry) -> Option<BackupError> {
         let why = match self.store.head(path).await {
             Ok(found) if found.size < file.bytes => "one of its files is truncated",
             Err(object_store::Error::NotFound { .. }) => "one of its files is missing",

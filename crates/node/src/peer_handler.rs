@@ -332,6 +332,8 @@ pub fn state(shared: &NodeContext, requester: NodeId) -> PeerState {
         holds_share: shared.keeps_share(),
         vault_unresponsive: shared.vault_is_unresponsive(),
         lacks_last_export: shared.has_last_export() == Some(false),
+        backup_failure: shared.destination_health.failure(),
+        schedules_backups: shared.config.schedules_backups(),
         prefers_one_leader: true,
         without_quorum: without_quorum.map(GroupHandle::id).collect(),
         vault: shared.vault.descriptor().class,

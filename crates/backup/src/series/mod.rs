@@ -2,6 +2,8 @@
 //!
 //! ```text
 //! series/<realm>/REALM
+//! series/<realm>/PROBE                          shows that a node can write, and is deleted at once
+//! series/<realm>/<kind>/DAMAGED                 which files a drill has put in doubt, also of other sets
 //! series/<realm>/<kind>/files/<upload>-<hash>   never changed
 //! series/<realm>/<kind>/sets/<upload>_<name>    a manifest, written last and removed first
 //! ```
@@ -18,4 +20,4 @@ mod writing;
 pub(crate) use names::SetName;
 pub use objects::SeriesIndex;
 pub use pruning::{Removal, SeriesContents};
-pub use writing::Base;
+pub use writing::{Base, Reuse};

@@ -11,8 +11,9 @@ use object_store::path::Path;
 use sha2::{Digest as _, Sha256};
 
 use super::names::{SetName, file_name, upload_of_file};
+use super::pruning::unused_of;
 use super::{Removal, SeriesContents};
-use crate::error::in_directory;
+use crate::directory::{LONG_CALL, SHORT_CALL};
 use crate::listing::entries;
 use crate::removal::ignore_not_found;
 use crate::{BackupError, Destination, ListedBackupSet, SetManifest, UploadId};
@@ -32,7 +33,7 @@ pub struct SeriesIndex {
 }
 
 impl Destination {
-    pub(super) fn series_root(&self) -> Path {
+    pub(crate) fn series_root(&self) -> Path {
         self.root.clone().join(SERIES).join(self.realm.to_string())
     }
 
@@ -56,14 +57,16 @@ impl Destination {
             let sizes = listed.map_ok(|it| (it.location.filename().unwrap_or_default().to_owned(), it.size));
             return Ok(sizes.try_collect().await?);
         };
-        in_directory(move || {
-            let mut sizes = BTreeMap::new();
-            for name in entries(&dir)? {
-                sizes.extend(unless_missing(fs::metadata(dir.join(&name)))?.map(|it| (name, it.len())));
-            }
-            Ok(sizes)
-        })
-        .await
+        let limit = if of == FILES { LONG_CALL } else { SHORT_CALL };
+        self.files
+            .run(limit, move || {
+                let mut sizes = BTreeMap::new();
+                for name in entries(&dir)? {
+                    sizes.extend(unless_missing(fs::metadata(dir.join(&name)))?.map(|it| (name, it.len())));
+                }
+                Ok(sizes)
+            })
+            .await
     }
 
     /// Returns the scheduled sets of a kind, oldest first.
@@ -122,6 +125,19 @@ impl Destination {
         self.delete_objects(removal.kind, FILES, removal.files).await
     }
 
+    /// Deletes the files of an ended attempt that its set does not name, so that they do not fill the destination. `sent`
+    /// is the manifest that the attempt has sent, which may still arrive.
+    pub async fn discard_attempt(
+        &self,
+        kind: BackupSetKind,
+        upload: UploadId,
+        sent: Option<&SetManifest>,
+    ) -> Result<(), BackupError> {
+        let files = self.objects(kind, FILES).await?;
+        self.delete_objects(kind, FILES, unused_of(upload, sent, files.into_keys()))
+            .await
+    }
+
     async fn delete_objects(
         &self,
         kind: BackupSetKind,
@@ -132,14 +148,16 @@ impl Destination {
             return Ok(());
         }
         if let Some(dir) = self.local_dir(kind, of) {
-            return in_directory(move || {
-                for name in names {
-                    unless_missing(fs::remove_file(dir.join(name)))?;
-                }
-                // A manifest must not return after a power loss, when its files are gone.
-                fs::File::open(dir)?.sync_all()
-            })
-            .await;
+            return self
+                .files
+                .run(LONG_CALL, move || {
+                    for name in names {
+                        unless_missing(fs::remove_file(dir.join(name)))?;
+                    }
+                    // A manifest must not return after a power loss, when its files are gone.
+                    fs::File::open(dir)?.sync_all()
+                })
+                .await;
         }
         let dir = self.series_dir(kind, of);
         let paths = stream::iter(names).map(move |name| Ok(dir.clone().join(name)));

@@ -1,6 +1,6 @@
 //! Decides which objects of a series can be deleted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use eunoe_core::control::BackupSetKind;
 use eunoe_types::TimeMs;
@@ -12,7 +12,7 @@ use crate::{Header, SetManifest, UploadId};
 pub(super) const ORPHAN_MS: u64 = 2 * 3_600_000;
 
 /// The sets of a kind, and which of them need each file.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct SeriesContents {
     kind: BackupSetKind,
     /// Oldest first. A damaged one has no header.
@@ -61,16 +61,38 @@ impl SeriesContents {
     pub fn removal(self, own: UploadId, kept: &[Header], now: TimeMs) -> Option<Removal> {
         let (newest, _) = self.sets.iter().rfind(|(_, header)| header.is_some())?;
         let newest = Some(newest.upload).filter(|newest| *newest == own)?;
-        let is_old = |upload: UploadId| upload.number.saturating_add(ORPHAN_MS) < now.0;
+        Some(self.removal_before(newest, Some(newest), kept, now))
+    }
+
+    /// Like [`Self::removal`], for a leader that cannot write a manifest, as on a full volume. Time takes the place of that
+    /// manifest: none arrives `ORPHAN_MS` after its start, so a late set is based on the last old one or on a later one.
+    /// `now` must be from before the listing.
+    pub fn removal_without_own(self, kept: &[Header], now: TimeMs) -> Removal {
+        let mut intact = self.sets.iter().filter(|(_, header)| header.is_some());
+        let last_old = intact.rfind(|(name, _)| is_old(name.upload, now));
+        let first_kept = last_old.map_or_else(UploadId::default, |(name, _)| name.upload);
+        self.removal_before(first_kept, None, kept, now)
+    }
+
+    /// Keeps the sets from `first_set` on, and the files that no set names from `first_file` on.
+    fn removal_before(
+        self,
+        first_set: UploadId,
+        first_file: Option<UploadId>,
+        kept: &[Header],
+        now: TimeMs,
+    ) -> Removal {
+        let is_orphan = |upload| is_old(upload, now) && first_file.is_none_or(|first| upload < first);
         let is_dropped = Vec::from_iter(self.sets.iter().map(|(name, header)| {
-            name.upload < newest && header.map_or(is_old(name.upload), |header| !kept.contains(&header))
+            name.upload < first_set
+                && header.map_or(is_old(name.upload, now), |header| !kept.contains(&header))
         }));
         let is_unused = |(name, users): &(String, Vec<usize>)| match users.is_empty() {
-            true => upload_of_file(name).is_some_and(|upload| upload < newest && is_old(upload)),
+            true => upload_of_file(name).is_some_and(is_orphan),
             false => users.iter().all(|set| is_dropped[*set]),
         };
         let sets = self.sets.into_iter().zip(&is_dropped);
-        Some(Removal {
+        Removal {
             kind: self.kind,
             sets: sets
                 .filter(|(_, is_dropped)| **is_dropped)
@@ -82,6 +104,23 @@ impl SeriesContents {
                 .filter(is_unused)
                 .map(|(name, _)| name)
                 .collect(),
-        })
+        }
     }
+}
+
+fn is_old(upload: UploadId, now: TimeMs) -> bool {
+    upload.number.saturating_add(ORPHAN_MS) < now.0
+}
+
+/// Returns the files of an attempt that the manifest which it has sent does not name.
+pub(super) fn unused_of(
+    upload: UploadId,
+    sent: Option<&SetManifest>,
+    files: impl Iterator<Item = String>,
+) -> Vec<String> {
+    let named = sent.into_iter().flat_map(SetManifest::shared_files);
+    let named = BTreeSet::from_iter(named.map(|(file, origin)| file_name(origin, &file.hash)));
+    files
+        .filter(|name| upload_of_file(name) == Some(upload) && !named.contains(name))
+        .collect()
 }

@@ -12,10 +12,12 @@ use object_store::{ObjectStoreExt as _, PutPayload};
 use super::names::{SetName, file_name};
 use super::objects::SETS;
 use crate::destination::{MANIFEST, REALM};
-use crate::{BackupError, Destination, Part, SetManifest, SharedPart, UploadId, WrittenBackupSet};
+use crate::removal::ignore_not_found;
+use crate::{BackupError, Damage, Destination, Part, SetManifest, SharedPart, UploadId, WrittenBackupSet};
 
 /// How many files are checked at a time.
 const CHECKS: usize = 16;
+const PROBE: &str = "PROBE";
 
 /// The newest scheduled set of a kind, whose files the next one reuses.
 #[derive(Clone, Debug, Default)]
@@ -26,6 +28,22 @@ pub struct Base {
     pub latest: Option<UploadId>,
     /// Its files that the destination has in full, by their hashes.
     stored: BTreeMap<[u8; 32], UploadId>,
+    reuse: Reuse,
+}
+
+/// Which files must be uploaded again, although the destination has them. The default is none.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Reuse {
+    /// Those from before this time. An object's lock ends at a time that is set at its upload.
+    pub since: TimeMs,
+    /// Those that are in doubt.
+    pub damage: Damage,
+}
+
+impl Reuse {
+    fn allows(self, upload: UploadId) -> bool {
+        upload.number >= self.since.0 && !self.damage.covers_upload(upload)
+    }
 }
 
 impl Base {
@@ -33,7 +51,8 @@ impl Base {
         let mut stored = BTreeMap::new();
         for (file, upload) in set.iter().flat_map(SetManifest::shared_files) {
             if files.get(&file_name(upload, &file.hash)) == Some(&file.bytes) {
-                stored.insert(file.hash, upload);
+                let newest = stored.entry(file.hash).or_insert(upload);
+                *newest = upload.max(*newest);
             }
         }
         let latest = set.iter().filter_map(|set| Some(set.shared.as_ref()?.upload));
@@ -42,7 +61,26 @@ impl Base {
             latest: latest.max(),
             set,
             stored,
+            reuse: Reuse::default(),
         }
+    }
+
+    /// Limits the files that the next set reuses.
+    pub fn reusing(self, reuse: Reuse) -> Self {
+        Self { reuse, ..self }
+    }
+
+    fn reusable(&self, hash: &[u8; 32]) -> Option<UploadId> {
+        self.stored
+            .get(hash)
+            .copied()
+            .filter(|upload| self.reuse.allows(*upload))
+    }
+
+    /// Whether none of its files must be uploaded again.
+    pub fn is_sound(&self) -> bool {
+        let mut files = self.set.iter().flat_map(SetManifest::shared_files);
+        files.all(|(file, _)| self.reusable(&file.hash).is_some())
     }
 
     /// Returns a group's part.
@@ -53,7 +91,8 @@ impl Base {
             .find(|(part, _)| part.group == group)
     }
 
-    /// Returns a group's part for the next set, if the destination still has all of its files.
+    /// Returns a group's part for the next set, if the destination still has all of its files. Old files and those in
+    /// doubt count, because the group would otherwise have no part.
     pub fn carried(&self, group: GroupId) -> Option<(Part, SharedPart)> {
         let (part, shared) = self.part(group)?;
         let origins = part
@@ -72,12 +111,12 @@ impl Base {
             .filter(|(_, it)| it.node == node)
             .flat_map(|(part, _)| &part.snapshot.files);
         let hashes = files.map(|file| file.hash);
-        hashes.filter(|hash| self.stored.contains_key(hash)).collect()
+        hashes.filter(|hash| self.reusable(hash).is_some()).collect()
     }
 
     /// Describes a part of which `upload` has the files that this set lacks.
     pub fn describe(&self, part: &Part, upload: UploadId, node: NodeId, saved: TimeMs) -> SharedPart {
-        let origin = |hash| self.stored.get(hash).copied().unwrap_or(upload);
+        let origin = |hash| self.reusable(hash).unwrap_or(upload);
         SharedPart {
             node,
             saved,
@@ -113,6 +152,13 @@ impl Destination {
             self.store.put(&self.series_root().join(REALM), realm).await?;
         }
         Ok(())
+    }
+
+    /// Writes and deletes a small object.
+    pub async fn probe(&self) -> Result<(), BackupError> {
+        let path = self.series_root().join(PROBE);
+        self.store.put(&path, PutPayload::from_static(b"\n")).await?;
+        ignore_not_found(self.store.delete(&path).await)
     }
 
     /// Whether a leader has marked this destination.

@@ -1,14 +1,14 @@
-//! Notices that the nodes' backup destinations differ. Each node looks for the last recorded export of the
+//! Notices that a node's backup destination fails, or differs from the others'. Each node looks for the last recorded export of the
 //! key trees at its own destination, so the result does not depend on how the destinations are spelled.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::control::{self, ExportRow};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, timeout};
 
-use super::Backups;
-use crate::api_error::ApiError;
+use super::{Backups, api_error};
+use crate::api_error::{ApiError, ApiResult};
 use crate::context::NodeContext;
 use crate::node_error::NodeError;
 
@@ -23,6 +23,7 @@ const MISSING_INTERVAL: Duration = Duration::from_secs(15);
 /// shuts down.
 pub async fn look_for_exports(shared: Arc<NodeContext>, backups: Arc<Backups>) -> Result<(), NodeError> {
     let mut last: Option<(ExportRow, Instant)> = None;
+    let mut is_asked = false;
     loop {
         let recorded = backups.control().with_view(control::last_export)??;
         let was_missing = shared.has_last_export() == Some(false) && last.map(|(known, _)| known) == recorded;
@@ -32,46 +33,94 @@ pub async fn look_for_exports(shared: Arc<NodeContext>, backups: Arc<Backups>) -
             REPEAT_INTERVAL
         };
         if let Some(export) = recorded
-            && last.is_none_or(|(known, at)| known != export || at.elapsed() >= interval)
+            && (is_asked || last.is_none_or(|(known, at)| known != export || at.elapsed() >= interval))
         {
             last = Some((export, Instant::now()));
             // After a failed request, it is unknown what the destination has.
-            let found = backups.destination.has_export(export).await.ok();
-            shared.set_backup_inventory(backups.inventory().await.ok());
+            let found = backups
+                .find(export)
+                .await
+                .inspect_err(|error| _ = backups.note_failure(error))
+                .ok();
+            shared.set_backup_inventory(match found {
+                Some(_) => backups.inventory().await.ok(),
+                None => None,
+            });
             // An export that was superseded in the meantime may have been pruned.
             if found != Some(false) || backups.control().with_view(control::last_export)?? == recorded {
                 publish(&shared, export, found);
             }
-            match found {
-                Some(true) => backups.remember_volume().await,
-                Some(false) if was_missing => replace_outdated(&shared, &backups).await?,
-                Some(false) | None => {}
+            if found == Some(true) {
+                backups.remember_volume().await;
+            }
+            if found == Some(true) || (found == Some(false) && was_missing) {
+                replace_unusable(&shared, &backups).await?;
             }
         }
-        sleep(INTERVAL).await;
+        if let Err(error) = backups.probe().await {
+            backups.note_failure(&error);
+            error.fault.map_or(Ok(()), Err)?;
+        }
+        is_asked = timeout(INTERVAL, backups.look_again.notified()).await.is_ok();
     }
 }
 
-/// Exports the key trees again if it is this node's turn, and the vaults can decrypt none that its destination has.
-async fn replace_outdated(shared: &NodeContext, backups: &Backups) -> Result<(), NodeError> {
+impl Backups {
+    /// Whether the destination has an export.
+    async fn find(&self, export: ExportRow) -> ApiResult<bool> {
+        let found = self.destination.has_export(export).await.map_err(api_error)?;
+        if !found && let Err(error) = self.check_directory_for_export().await {
+            self.note_failure(&error);
+        }
+        Ok(found)
+    }
+
+    /// Ends a failure if the destination works again. A leader with sets to save shows that by saving them.
+    async fn probe(&self) -> ApiResult<()> {
+        let health = &self.parts.health;
+        let control = self.control();
+        if !health.is_probe_due() {
+            return Ok(());
+        }
+        let awaits_export = control.with_view(|view| control::awaits_export(view, true))??;
+        if self.own_term()?.is_some() || (control.leadership().is_leader && awaits_export) {
+            return Ok(());
+        }
+        self.check_for_export().await?;
+        self.destination.probe().await.map_err(api_error)?;
+        health.note_passed_probe();
+        self.look_again.notify_one();
+        Ok(())
+    }
+}
+
+/// Exports the key trees again if it is this node's turn, and its destination has no sound ones that the vaults can
+/// decrypt.
+async fn replace_unusable(shared: &NodeContext, backups: &Backups) -> Result<(), NodeError> {
     let control = backups.control();
     let own = shared.config.node_id;
     let turn =
         control.with_view(|view| super::key_export::turn(view, own, control.leadership().leader))??;
-    let is_outdated = shared
+    let is_missing = shared.has_last_export() == Some(false);
+    let is_unusable = shared
         .backup_inventory()
-        .is_some_and(|found| found.keys_epoch.is_none());
-    if turn != Some(Duration::ZERO) || !is_outdated {
+        .is_some_and(|found| found.has_damaged_keys || (is_missing && found.keys_epoch.is_none()));
+    if turn != Some(Duration::ZERO) || !is_unusable {
         return Ok(());
     }
     // The destination lacks the files that an export would copy.
     *backups.last_keys.lock().await = None;
-    match backups.export().await {
-        Ok(_) => tracing::info!("the backup destination had outdated key trees, so they are exported again"),
+    match Box::pin(backups.try_export()).await {
+        Ok(_) => tracing::info!(
+            "the backup destination had outdated or damaged key trees, so they are exported again"
+        ),
         Err(ApiError {
             fault: Some(fault), ..
         }) => return Err(fault.into()),
-        Err(error) => tracing::warn!("failed to export the key trees again: {}", error.message),
+        Err(error) => {
+            backups.note_failure(&error);
+            tracing::warn!("failed to export the key trees again: {}", error.message);
+        }
     }
     Ok(())
 }

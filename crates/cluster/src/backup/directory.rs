@@ -3,7 +3,6 @@
 use eunoe_backup::DestinationLocation;
 use eunoe_core::control::{self, BackupSetKind};
 use eunoe_types::ErrorCode;
-use tokio::task::spawn_blocking;
 
 use super::volume::Volume;
 use super::{Backups, api_error};
@@ -26,7 +25,7 @@ impl Backups {
     /// Records the volume of a directory that has the last export.
     pub(super) async fn remember_volume(&self) {
         if let Some(volume) = self.volume()
-            && let Ok(Err(error)) = spawn_blocking(move || volume.remember()).await
+            && let Ok(Err(error)) = self.destination.in_directory(move || volume.remember()).await
         {
             tracing::warn!(%error, "failed to record the mount point of the backup directory");
         }
@@ -43,7 +42,8 @@ impl Backups {
         };
         let checked = volume.clone();
         // With the last export, the backups were moved deliberately.
-        if let Ok(Some(mount_point)) = spawn_blocking(move || checked.unmounted()).await
+        let unmounted = self.destination.in_directory(move || checked.unmounted()).await;
+        if let Some(mount_point) = unmounted.map_err(api_error)?
             && !self.destination.has_export(export).await.map_err(api_error)?
         {
             let message = format!(

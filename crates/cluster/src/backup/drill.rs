@@ -1,6 +1,6 @@
 //! The restore drill. It fetches the newest backup sets and lays them out as a restore would, checks every
 //! byte and row, and unwraps the key trees with the current root. It has one data group at a time, and does
-//! not modify the cluster.
+//! not modify the cluster. It notes damage at the destination.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -117,11 +117,29 @@ impl Backups {
                 let fetched = self.fetch(set, part, &rehearsal.scratch, read).await;
                 let group = part.group;
                 // The closure owns the files, so a failure removes them on its thread.
-                rehearsal =
-                    blocking(move || rehearsal.verify(group, &fetched?).map(|()| rehearsal)).await??;
+                let verified =
+                    blocking(move || rehearsal.verify(group, &fetched?).map(|()| rehearsal)).await?;
+                if verified
+                    .as_ref()
+                    .is_err_and(|error| error.reason == "BACKUP_DAMAGED")
+                {
+                    self.mark_damaged(set.header.kind).await?;
+                }
+                rehearsal = verified?;
             }
         }
         blocking(move || rehearsal.finish()).await
+    }
+
+    /// Makes the cluster upload the files of a kind again, and the doctor fail until then.
+    async fn mark_damaged(&self, kind: BackupSetKind) -> ApiResult<()> {
+        let genesis = self.control().with_view(control::genesis)??;
+        let cluster = genesis.map_or(0, |genesis| genesis.created.0);
+        if let Err(error) = self.destination.mark_damaged(kind, cluster).await {
+            self.note_error(&api_error(error));
+        }
+        self.look_again.notify_one();
+        Ok(())
     }
 
     async fn fetch(

@@ -6,8 +6,9 @@ use eunoe_core::StateView;
 use eunoe_core::control::{self, BackupSetKind};
 use eunoe_types::Fault;
 
-use super::{Backups, api_error};
+use super::{Backups, INVENTORY_SETS, api_error};
 use crate::api_error::ApiResult;
+use crate::context::backup_inventory::Listed;
 
 /// Whether a set is from before this cluster's bootstrap. A recorded set is its own, whatever the clocks showed.
 pub fn is_of_former_cluster(
@@ -41,6 +42,14 @@ impl Backups {
                 .await
                 .map_err(api_error)?,
         )
+    }
+
+    /// Lists the newest ones, with what a drill has found.
+    pub(super) async fn listed(&self, kind: BackupSetKind) -> ApiResult<Listed> {
+        Ok(Listed {
+            sets: self.list_newest(kind, INVENTORY_SETS).await?,
+            damage: self.destination.damage(kind).await.map_err(api_error)?,
+        })
     }
 
     fn own(&self, found: Vec<ListedBackupSet>) -> ApiResult<Vec<ListedBackupSet>> {

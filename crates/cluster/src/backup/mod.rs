@@ -36,7 +36,7 @@ use eunoe_keyring::Keyring;
 use eunoe_raft::{GroupHandle, PinnedSnapshot, RaftNode, ReadError};
 use eunoe_types::{ErrorCode, Fault, GroupId, NodeId, Realm, Retry, TimeMs};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, Notify};
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::groups::{Groups, RemoteError};
@@ -46,6 +46,7 @@ use crate::telemetry::metrics;
 
 use crate::context::backup_inventory::Inventory;
 pub use crate::context::backup_inventory::can_decrypt;
+use crate::context::destination_health::DestinationHealth;
 pub use drill::DrillReport;
 pub(crate) use drill::{has_fetched, remove_fetched};
 pub use loading::SavedPart;
@@ -62,6 +63,7 @@ const ATTEMPTS: u32 = 5;
 const UPLOADS: usize = 8;
 /// How many of the newest backup sets of each kind an inventory reads.
 const INVENTORY_SETS: usize = 16;
+const DESTINATION_FAILED: &str = "BACKUP_DESTINATION";
 
 /// The dependencies of the backup service.
 pub struct BackupParts {
@@ -83,6 +85,10 @@ pub struct BackupParts {
     pub location: DestinationLocation,
     /// The interval of scheduled backups, if there are any.
     pub interval: Option<Duration>,
+    /// The age at which those upload an unchanged file again.
+    pub reupload_after: Duration,
+    /// Where the outcomes of requests to the destination are noted.
+    pub health: Arc<DestinationHealth>,
     /// The directory into which drills fetch.
     pub scratch: PathBuf,
     /// The file that records the mount point of a backup directory.
@@ -105,6 +111,8 @@ pub struct Backups {
     sent: Mutex<BTreeMap<BackupSetKind, UploadId>>,
     /// Allows one drill at a time.
     drilling: Arc<Mutex<()>>,
+    /// Makes the node look at its destination again.
+    look_again: Notify,
 }
 
 /// A backup set that was created.
@@ -133,6 +141,7 @@ impl Backups {
             last_keys: Mutex::default(),
             sent: Mutex::default(),
             drilling: Arc::default(),
+            look_again: Notify::new(),
         })
     }
 
@@ -158,6 +167,7 @@ impl Backups {
                 )
             });
         };
+        let failures = self.parts.health.failures();
         self.check_site()?;
         let warning = self.check_directory_for_backup().await?;
         self.check_not_rolled_back().await?;
@@ -167,6 +177,7 @@ impl Backups {
         *last = None;
         let keys = self.save_keys(&mut last, written).await;
         let keys = keys.map_err(|error| error.partial("the data was saved but the key trees were not"))?;
+        self.parts.health.note_saved(failures);
         let stale = data.written.manifest.stale.iter().map(|(group, _)| {
             format!("group {group} has no quorum, so it was saved from one replica, which may lack acknowledged writes")
         });
@@ -177,6 +188,34 @@ impl Backups {
     /// Saves the key trees. Old shares are destroyed after that, so it refuses a directory without the earlier
     /// key trees: that may be an empty mount point on this node's own disk.
     pub(crate) async fn export(&self) -> ApiResult<CreatedBackup> {
+        let failures = self.parts.health.failures();
+        let exported = Box::pin(self.try_export()).await;
+        match &exported {
+            // Key trees may fit where the data of a scheduled set does not.
+            Ok(_) if self.parts.interval.is_some() => {}
+            Ok(_) => self.parts.health.note_saved(failures),
+            Err(error) => self.note_error(error),
+        }
+        exported
+    }
+
+    /// Notes an error if it is the destination's. The node then looks at what that has, so that its status is current.
+    fn note_error(&self, error: &ApiError) {
+        if self.note_failure(error) {
+            self.look_again.notify_one();
+        }
+    }
+
+    /// Like [`Self::note_error`], for the errors of that look. Returns whether it is the destination's.
+    fn note_failure(&self, error: &ApiError) -> bool {
+        let is_of_destination = [DESTINATION_FAILED, "PLACEMENT"].contains(&error.reason);
+        if is_of_destination {
+            self.parts.health.note_failure(&error.message);
+        }
+        is_of_destination
+    }
+
+    async fn try_export(&self) -> ApiResult<CreatedBackup> {
         self.check_for_export().await?;
         if let Some(own) = self.own_term()? {
             let saved = self.save_scheduled_keys(own).await?;
@@ -196,8 +235,8 @@ impl Backups {
     pub async fn inventory(&self) -> ApiResult<Inventory> {
         // The key trees are saved last, so they are read last. An export may be recorded meanwhile.
         let before = self.control().with_view(control::last_export)??;
-        let data = self.list_newest(BackupSetKind::Data, INVENTORY_SETS).await?;
-        let keys = self.list_newest(BackupSetKind::Keys, INVENTORY_SETS).await?;
+        let data = self.listed(BackupSetKind::Data).await?;
+        let keys = self.listed(BackupSetKind::Keys).await?;
         let epochs = Vec::from_iter(
             before
                 .map(|export| export.epoch)
@@ -302,8 +341,13 @@ impl Backups {
             control_index: pinned.index(),
             created: self.time_of(BackupSetKind::Keys).await?,
         };
+        let damage = self
+            .destination
+            .damage(BackupSetKind::Keys)
+            .await
+            .map_err(api_error)?;
         let stored = Stored {
-            earlier: last.as_ref(),
+            earlier: last.as_ref().filter(|set| !damage.covers(set)),
             ..Stored::default()
         };
         let pinned = [(GroupId::CONTROL, pinned)];
@@ -453,10 +497,16 @@ fn api_error(error: BackupError) -> ApiError {
     match error {
         BackupError::Fault(fault) => fault.into(),
         BackupError::Refused(reason) => ApiError::new(ErrorCode::DataLoss, "BACKUP_DAMAGED", reason),
-        BackupError::Destination(error) => {
-            tracing::warn!(%error, "a request to the backup destination failed");
-            let message = "a request to the backup destination failed; see the node's log for the cause";
-            ApiError::unavailable("BACKUP_DESTINATION", message)
+        BackupError::Destination(ref source) => {
+            tracing::warn!(error = %source, "a request to the backup destination failed");
+            let message = format!(
+                "the backup destination {}; see the node's log for the details",
+                error.cause()
+            );
+            ApiError {
+                message: message.into(),
+                ..ApiError::unavailable(DESTINATION_FAILED, "")
+            }
         }
     }
 }

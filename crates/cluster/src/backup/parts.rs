@@ -211,7 +211,10 @@ impl Backups {
         match upload(pinned).await.map_err(api_error) {
             Ok(()) => Ok(Some(answer)),
             Err(error) if error.fault.is_some() => Err(error),
-            Err(_) => Ok(None),
+            Err(error) => {
+                self.note_error(&error);
+                Ok(None)
+            }
         }
     }
 }

@@ -4,6 +4,7 @@ use eunoe_types::{Incarnation, NodeId, Realm};
 
 use super::*;
 use crate::context::backup_inventory::Inventory;
+use crate::context::backup_inventory::Listed;
 
 /// The first entry of the control group's log that was not inherited from the previous incarnation.
 const LOST: u64 = 51;
@@ -178,7 +179,10 @@ fn a_removed_set_that_is_still_listed_is_not_removed_again() {
 #[test]
 fn the_inventory_has_only_what_a_restore_could_use() {
     let found = |sets: &[(BackupSetKind, ListedBackupSet)]| {
-        let of = |kind| Vec::from_iter(sets.iter().filter(|set| set.0 == kind).map(|set| set.1.clone()));
+        let of = |kind| Listed {
+            sets: Vec::from_iter(sets.iter().filter(|set| set.0 == kind).map(|set| set.1.clone())),
+            damage: eunoe_backup::Damage::default(),
+        };
         let found = Inventory::of(&of(Data), &of(Keys), &genesis(), &[7]);
         (found.keys_epoch, found.data_saved.map(|time| time.0))
     };

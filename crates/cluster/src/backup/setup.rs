@@ -49,6 +49,8 @@ pub fn open(
         site: config.site,
         location: config.location(),
         interval: config.interval,
+        reupload_after: config.reupload_after,
+        health: Arc::clone(&shared.destination_health),
         scratch,
         volume_file: shared.config.data_dir.join(super::volume::VOLUME_FILE),
         free_bytes: super::space::free_bytes,

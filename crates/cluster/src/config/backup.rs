@@ -22,6 +22,8 @@ pub struct BackupConfig {
     pub target: BackupTarget,
     /// The interval of scheduled backups, if there are any.
     pub interval: Option<Duration>,
+    /// The age at which a scheduled backup uploads an unchanged file again.
+    pub reupload_after: Duration,
 }
 
 /// The kind of a backup destination.
@@ -60,6 +62,9 @@ pub(super) struct BackupFile {
     /// Seconds between the backups that the cluster makes and prunes by itself: 1 to 86,400. 60 is recommended.
     /// Without it, only `eunoe cluster backup` saves the data.
     interval_s: Option<u64>,
+    /// Seconds after which a scheduled backup uploads an unchanged file again: 1 to 31,536,000, by default 604,800. With
+    /// Object Lock, the newest set is locked for at least the bucket's retention minus this.
+    reupload_after_s: Option<u64>,
     /// An S3-compatible bucket.
     s3: Option<S3File>,
 }
@@ -113,7 +118,14 @@ impl BackupFile {
             .is_none_or(|seconds| (1..=86_400).contains(&seconds));
         require(is_in_range, "backup.interval_s", "must be 1 to 86,400")?;
         let interval = self.interval_s.map(Duration::from_secs);
+        let reupload_after_s = self.reupload_after_s.unwrap_or(7 * 86_400);
+        require(
+            (1..=31_536_000).contains(&reupload_after_s),
+            "backup.reupload_after_s",
+            "must be 1 to 31,536,000",
+        )?;
         Ok(BackupConfig {
+            reupload_after: Duration::from_secs(reupload_after_s),
             site,
             target,
             interval,
@@ -218,6 +230,15 @@ impl S3Config {
             credentials,
             upload_checksums: self.upload_checksums,
         }
+    }
+}
+
+impl super::Config {
+    /// Whether this node backs the cluster up at an interval when it leads.
+    pub fn schedules_backups(&self) -> bool {
+        self.backup
+            .as_ref()
+            .is_some_and(|backup| backup.interval.is_some())
     }
 }
 

@@ -3,6 +3,7 @@
 pub mod backup_inventory;
 pub mod change_counter;
 pub mod changed_keys;
+pub mod destination_health;
 pub(crate) mod granted_leases;
 pub mod headroom;
 pub mod quorums;
@@ -23,6 +24,7 @@ use crate::config::Config;
 use crate::context::backup_inventory::Inventory;
 use crate::context::change_counter::ChangeCounter;
 use crate::context::changed_keys::ChangedKeys;
+use crate::context::destination_health::DestinationHealth;
 use crate::context::granted_leases::GrantedLeases;
 use crate::context::headroom::Headroom;
 use crate::context::quorums::Quorums;
@@ -89,6 +91,8 @@ pub struct NodeContext {
     pub links: LinkTable,
     keeps_share: RwLock<Option<bool>>,
     vault_is_unresponsive: AtomicBool,
+    /// Whether this node can use its backup destination.
+    pub destination_health: Arc<DestinationHealth>,
     has_last_export: RwLock<Option<bool>>,
     backup_inventory: RwLock<Option<Inventory>>,
     load: RwLock<Option<Load>>,
@@ -152,6 +156,7 @@ impl NodeContext {
             links: LinkTable::default(),
             keeps_share: RwLock::new(None),
             vault_is_unresponsive: AtomicBool::new(false),
+            destination_health: Arc::default(),
             has_last_export: RwLock::new(None),
             backup_inventory: RwLock::new(None),
             load: RwLock::new(None),

@@ -264,6 +264,10 @@ pub struct PeerState {
     pub vault_unresponsive: bool,
     /// Whether the node's backup destination lacks the last export of the key trees.
     pub lacks_last_export: bool,
+    /// Why it cannot use that destination.
+    pub backup_failure: Option<String>,
+    /// Whether it backs the cluster up at an interval when it leads.
+    pub schedules_backups: bool,
     /// Whether the node prefers the same leader for all groups. Earlier releases spread them by default.
     pub prefers_one_leader: bool,
     /// The groups that the node leads although no majority responds to it.

@@ -137,7 +137,8 @@ fn restorable(check: &mut Check, survival: &Survival, now_ms: u64) {
     if !survival.damaged_set.is_empty() {
         check.fail(
             format!("The newest backup set, {}, is damaged.", survival.damaged_set),
-            fix,
+            "With `interval_s`, the next backup uploads its files again. Otherwise run `eunoe cluster backup`. Then run \
+             another drill.",
         );
     }
     match survival.data_saved_ms.map(|saved| now_ms.saturating_sub(saved)) {
@@ -150,7 +151,7 @@ fn restorable(check: &mut Check, survival: &Survival, now_ms: u64) {
             fix,
         ),
         // The same limit as that of the alert.
-        Some(age) if interval_ms > 0 && age > 3 * interval_ms + 300_000 => check.warn(
+        Some(age) if interval_ms > 0 && age > 3 * interval_ms + 300_000 => check.fail(
             format!(
                 "The scheduled backups are behind: a restore would lose up to {} minutes.",
                 age.div_ceil(60_000)
@@ -164,6 +165,19 @@ fn restorable(check: &mut Check, survival: &Survival, now_ms: u64) {
             );
         }
         Some(_) => {}
+    }
+}
+
+/// Backups stop if the control group's leader cannot use the destination. It hands over to a node that can.
+fn destinations(check: &mut Check, status: &Status) {
+    let leader = status.groups.first().and_then(|control| control.leader);
+    let fix = "Mount the destination, give it room, or correct the node's access to it. Backups then resume by themselves.";
+    for node in members(status).filter(|node| !node.backup_failure.is_empty()) {
+        let message = format!("Node {} cannot back up: {}.", node.id, node.backup_failure);
+        match leader == Some(node.id) {
+            true => check.fail(message, fix),
+            false => check.warn(message, fix),
+        }
     }
 }
 
@@ -193,6 +207,7 @@ fn backups(status: &Status, survival: &Survival, now_ms: u64) -> Vec<Finding> {
             "Give it the `[backup]` section of the others.",
         );
     }
+    destinations(&mut check, status);
     for node in members(status).filter(|node| node.lacks_last_export) {
         check.fail(
             format!(

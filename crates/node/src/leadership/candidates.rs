@@ -11,7 +11,7 @@ use eunoe_raft::GroupHandle;
 use eunoe_types::NodeId;
 
 use super::preference::Choice;
-use super::ranking::{Electorate, Ranking, Report};
+use super::ranking::{Backups, Electorate, Ranking, Report};
 
 /// The reports of this node and of the voters that respond to it, and the operators' choice.
 pub(crate) struct Candidates {
@@ -72,6 +72,11 @@ fn report_of(state: &PeerState) -> Report {
         unsealed: state.unsealed,
         draining: state.draining,
         resting: state.resting.clone(),
+        // A node without the last export may have another destination, which must not attract the backups.
+        backups: Backups::of(
+            state.backup_failure.is_some() || state.lacks_last_export,
+            state.schedules_backups,
+        ),
     }
 }
 
@@ -84,5 +89,9 @@ fn own_report(shared: &NodeContext, groups: &Groups) -> Report {
         unsealed: shared.keyring.unsealed().is_ok(),
         draining: false,
         resting: Vec::new(),
+        backups: Backups::of(
+            shared.destination_health.failure().is_some(),
+            shared.config.schedules_backups(),
+        ),
     }
 }

@@ -27,6 +27,28 @@ pub(super) struct Report {
     pub(super) unsealed: bool,
     pub(super) draining: bool,
     pub(super) resting: Vec<GroupId>,
+    pub(super) backups: Backups,
+}
+
+/// What becomes of the backups if a node leads the control group, the worst first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Backups {
+    /// It cannot use its destination, so they stop, and so do erasures.
+    Fail,
+    /// It or another node exports the key trees, if the cluster has a destination.
+    #[default]
+    Unscheduled,
+    Scheduled,
+}
+
+impl Backups {
+    pub(super) fn of(has_failed: bool, is_scheduled: bool) -> Self {
+        match (has_failed, is_scheduled) {
+            (true, _) => Self::Fail,
+            (false, true) => Self::Scheduled,
+            (false, false) => Self::Unscheduled,
+        }
+    }
 }
 
 /// The voters of a group.
@@ -38,8 +60,8 @@ pub(super) struct Electorate<'a> {
     pub(super) preference: Preference,
 }
 
-/// What a leader must not lack, the most important first. Being unsealed is last, because nodes unseal through the
-/// control group's leader.
+/// What a leader must not lack, the most important first. Being unsealed comes after the links, because nodes unseal
+/// through the control group's leader.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Fitness {
     /// Whether its cost is within the [`UNFIT_MARGIN`].
@@ -47,6 +69,7 @@ struct Fitness {
     /// The voters with which its calls work in both directions, including itself.
     connected: usize,
     unsealed: bool,
+    backups: Backups,
 }
 
 /// How well a node would lead.
@@ -70,6 +93,8 @@ pub(super) enum Weakness {
     /// Calls between this node and other voters fail.
     Disconnected,
     Sealed,
+    /// It would not back the cluster up.
+    Backups,
 }
 
 /// How this node compares with the other voters that could lead a group.
@@ -100,6 +125,7 @@ impl Ranking {
                     is_prompt: !exceeds(UNFIT_MARGIN),
                     connected: 1 + network.connections(*id).count(),
                     unsealed: reports[id].unsealed,
+                    backups: network.backups(*id),
                 },
                 has_majority: network.has_majority(*id),
                 is_slow: exceeds(SLOW_MARGIN) && !electorate.preference.chosen.contains(id),
@@ -131,8 +157,10 @@ impl Ranking {
             Weakness::VerySlow
         } else if top.connected != own.connected {
             Weakness::Disconnected
-        } else {
+        } else if top.unsealed != own.unsealed {
             Weakness::Sealed
+        } else {
+            Weakness::Backups
         })
     }
 
@@ -199,17 +227,28 @@ impl Network<'_> {
         self.connections(node).count() >= self.followers_needed()
     }
 
+    /// Whether a voter runs a release that measures nothing, and prefers its default leader whatever that lacks.
+    fn has_earlier_release(&self) -> bool {
+        let voters = self.electorate.voters.iter();
+        voters
+            .filter_map(|voter| self.reports.get(voter))
+            .any(|report| report.sync_time.is_none())
+    }
+
+    /// Only the control group's leader makes backups.
+    fn backups(&self, node: NodeId) -> Backups {
+        match self.electorate.group.is_control() && !self.has_earlier_release() {
+            true => self.reports[&node].backups,
+            false => Backups::default(),
+        }
+    }
+
     /// How long a commit would take if `node` led: until it and its nearest majority have stored the entry.
     ///
     /// `None` without a majority. Likewise while a voter runs a release that measures nothing, because that would hand
     /// the group back to a slow node.
     fn cost(&self, node: NodeId) -> Option<Duration> {
-        let mut reports = self
-            .electorate
-            .voters
-            .iter()
-            .filter_map(|voter| self.reports.get(voter));
-        if reports.any(|report| report.sync_time.is_none()) {
+        if self.has_earlier_release() {
             return None;
         }
         let sync_time = |node| {

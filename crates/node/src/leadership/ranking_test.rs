@@ -6,6 +6,7 @@ const GROUP: GroupId = GroupId(1);
 pub(in crate::leadership) struct Cluster {
     reports: BTreeMap<NodeId, Report>,
     chosen: Vec<NodeId>,
+    group: GroupId,
 }
 
 impl Cluster {
@@ -22,11 +23,13 @@ impl Cluster {
                 unsealed: true,
                 draining: false,
                 resting: Vec::new(),
+                backups: Backups::Scheduled,
             }
         };
         Self {
             reports: (1..=voters).map(|id| (NodeId(id), report(id))).collect(),
             chosen: Vec::new(),
+            group: GROUP,
         }
     }
 
@@ -68,7 +71,7 @@ impl Cluster {
         let mut reports = self.reports.clone();
         reports.retain(|id, _| *id == own || self.reports[&own].links[id].is_some());
         let electorate = Electorate {
-            group: GROUP,
+            group: self.group,
             voters: &Vec::from_iter(self.reports.keys().copied()),
             suspended: &[],
             preference: Preference {
@@ -181,4 +184,27 @@ fn a_chosen_node_leads_unless_it_is_unfit() {
     assert!(!Cluster::of(3).choose(3).far(3, 200).seen_by(3).is_slow());
     assert_eq!(preferred(Cluster::of(3).choose(3).far(3, 600), 1), None);
     assert_eq!(preferred(Cluster::of(3).choose(3).far(3, 600), 2), Some(1));
+}
+
+#[test]
+fn only_the_control_group_leaves_a_node_that_would_not_back_up() {
+    let with = |group, nodes: &[u64], backups| {
+        let cluster = Cluster {
+            group,
+            ..Cluster::of(3)
+        };
+        cluster.change(nodes, |report| report.backups = backups)
+    };
+    for backups in [Backups::Fail, Backups::Unscheduled] {
+        let cluster = with(GroupId::CONTROL, &[1, 2], backups);
+        assert_eq!(cluster.seen_by(1).weakness(), Some(Weakness::Backups));
+        assert_eq!(cluster.seen_by(1).best(), [NodeId(3)]);
+        assert_eq!(cluster.seen_by(3).preferred(), None);
+        assert_eq!(cluster.sealed(&[3]).seen_by(1).weakness(), None);
+        assert_eq!(
+            with(GroupId::CONTROL, &[1, 2, 3], backups).seen_by(1).weakness(),
+            None
+        );
+        assert_eq!(with(GROUP, &[1], backups).seen_by(1).weakness(), None);
+    }
 }

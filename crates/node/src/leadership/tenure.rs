@@ -82,8 +82,8 @@ impl Tenure {
                 }),
         };
         let step_down = step_down.filter(|_| leads);
-        // Every node is sealed after its start, and that does not come back.
-        let has_bad_links = weakness.is_some_and(|weakness| weakness != Weakness::Sealed);
+        // Every node is sealed after its start, and that does not come back. A failed destination has its own pause.
+        let has_bad_links = matches!(weakness, Some(Weakness::VerySlow | Weakness::Disconnected));
         let has_trouble = has_bad_links || ranking.is_slow() || !ranking.has_majority();
         let loses_group = role == Role::LeaderWithoutQuorum || (step_down.is_some() && has_trouble);
         if loses_group || (has_trouble && self.is_resting(now)) {
@@ -103,6 +103,7 @@ fn reason(weakness: Weakness) -> &'static str {
         Weakness::VerySlow => "this node's links or disk are very slow",
         Weakness::Disconnected => "calls between this node and other voters fail in one or both directions",
         Weakness::Sealed => "this node is sealed",
+        Weakness::Backups => "this node cannot back the cluster up",
     }
 }
 

@@ -62,7 +62,7 @@ impl Disk {
             cache_bytes: config.limits.block_cache_bytes,
             memtables_bytes: config.limits.memtable_bytes,
             memtable_bytes: config.limits.memtable_bytes / 4,
-            flushes_early: config.backup.as_ref().is_some_and(|it| it.interval.is_some()),
+            flushes_early: config.schedules_backups(),
             ..RocksOptions::default()
         };
         let shared = options.clone();

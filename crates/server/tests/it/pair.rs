@@ -354,6 +354,8 @@ pub(crate) fn state() -> PeerState {
         holds_share: Some(false),
         vault_unresponsive: true,
         lacks_last_export: true,
+        backup_failure: Some("the backup destination is full".into()),
+        schedules_backups: true,
         prefers_one_leader: true,
         without_quorum: vec![GroupId(3)],
         vault: VaultClass::Hsm,

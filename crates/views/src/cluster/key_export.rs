@@ -1,6 +1,6 @@
 //! The part of `eunoe cluster status` that describes the export of the key trees.
 
-use eunoe_cli_common::output::list;
+use eunoe_cli_common::output::{list, printable};
 use eunoe_client::cluster_types::{BackupStatus, Node};
 use serde_json::{Value, json};
 
@@ -21,17 +21,30 @@ fn without_last_export(nodes: &[Node]) -> Vec<u64> {
 
 /// Describes in one line whether erasures wait for an export, and whether a node can make one.
 pub fn to_text(backups: &BackupStatus, nodes: &[Node]) -> String {
-    let exported = match backups.awaits_export {
-        true => "backups: the current key trees are NOT EXPORTED yet, so erasures stay REKEYED",
-        false => "backups: the current key trees are exported",
-    };
-    let exported = match without_last_export(nodes).as_slice() {
-        [] => exported.to_owned(),
-        lacking => format!(
-            "{exported}; nodes whose destination LACKS THE LAST EXPORT: {}",
-            list(lacking)
-        ),
-    };
+    let lacking = without_last_export(nodes);
+    let is_in_doubt = |node: &Node| node.lacks_last_export || !node.backup_failure.is_empty();
+    let mut lookers = nodes
+        .iter()
+        .filter(|node| node.reachable && backups.with_destination.contains(&node.id));
+    let is_confirmed = !nodes.iter().any(is_in_doubt) || lookers.any(|node| !is_in_doubt(node));
+    let mut exported = String::from(match (backups.awaits_export, is_confirmed) {
+        (true, _) => "backups: the current key trees are NOT EXPORTED yet, so erasures stay REKEYED",
+        (false, true) => "backups: the current key trees are exported",
+        (false, false) => "backups: NO NODE CONFIRMS that the destination has the current key trees",
+    });
+    if !lacking.is_empty() {
+        exported += &format!(
+            "; nodes whose destination LACKS THE LAST EXPORT: {}",
+            list(&lacking)
+        );
+    }
+    for node in nodes.iter().filter(|node| !node.backup_failure.is_empty()) {
+        exported += &format!(
+            "; node {} CANNOT BACK UP ({})",
+            node.id,
+            printable(&node.backup_failure)
+        );
+    }
     if backups.without_destination.is_empty() {
         return exported;
     }
@@ -57,9 +70,15 @@ mod tests {
         let nodes = [(1, false), (2, true)].map(|(id, lacks_last_export)| Node {
             id,
             lacks_last_export,
+            reachable: true,
             ..Default::default()
         });
-        let text = to_text(&BackupStatus::default(), &nodes);
+        let backups = BackupStatus {
+            with_destination: vec![1, 2],
+            ..BackupStatus::default()
+        };
+        assert!(to_text(&backups, &nodes[1..]).starts_with("backups: NO NODE CONFIRMS"));
+        let text = to_text(&backups, &nodes);
         assert!(text.ends_with("exported; nodes whose destination LACKS THE LAST EXPORT: 2"));
     }
 

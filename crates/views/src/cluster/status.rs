@@ -77,6 +77,9 @@ pub fn node_json(node: &Node) -> Value {
     if node.disk_full {
         insert("disk_full", true.into());
     }
+    if !node.backup_failure.is_empty() {
+        insert("backup_failure", node.backup_failure.as_str().into());
+    }
     if let Some(bytes) = node.disk_headroom_bytes {
         insert("disk_headroom_bytes", bytes.into());
     }

@@ -4,6 +4,7 @@
 mod absent;
 mod different_destinations;
 mod drills;
+mod healing;
 mod incarnations;
 mod interrupted;
 mod key_change;

@@ -30,13 +30,13 @@ fn now_ms() -> u64 {
 }
 
 impl World {
-    async fn scheduled(nodes: u64) -> Self {
+    pub(super) async fn scheduled(nodes: u64) -> Self {
         let temp_dir = tempfile::tempdir().unwrap();
         let tables = format!("{}interval_s = 1\n", to_directory(&temp_dir.path().join("sets")));
         Self::with_tables(nodes, temp_dir, tables).await
     }
 
-    async fn with_tables(nodes: u64, temp_dir: TempDir, tables: String) -> Self {
+    pub(super) async fn with_tables(nodes: u64, temp_dir: TempDir, tables: String) -> Self {
         let setup = Setup {
             nodes,
             arguments: SHORT_LEASE,
@@ -48,7 +48,7 @@ impl World {
     }
 
     /// Waits until everything that is acknowledged can be restored. Returns the time up to which that is stated.
-    async fn until_saved(&self) -> u64 {
+    pub(super) async fn until_saved(&self) -> u64 {
         let mark = now_ms();
         let saved = async || {
             let listed = self.operate(&["backups"]).await;
@@ -68,7 +68,7 @@ impl World {
     }
 
     /// The paths of the shared files of a kind.
-    fn files(&self, kind: &str) -> BTreeSet<std::path::PathBuf> {
+    pub(super) fn files(&self, kind: &str) -> BTreeSet<std::path::PathBuf> {
         let realm = fs::read_dir(self.sets().join("series"))
             .unwrap()
             .next()

@@ -1,6 +1,7 @@
 //! Saves the data groups of a scheduled set. A group that cannot be saved keeps its part of the previous set.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use eunoe_backup::{Base, Header, Part, SharedPart, UploadId};
@@ -8,7 +9,7 @@ use eunoe_core::control::BackupSetKind;
 use eunoe_proto::peer::{UploadPartRequest, UploadPartResponse};
 use eunoe_raft::{GroupHandle, PinnedSnapshot};
 use eunoe_types::{ErrorCode, GroupId, NodeId, TimeMs};
-use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+use futures::stream::{self, StreamExt as _};
 
 use super::count_uploaded;
 use super::retention::HOUR_MS;
@@ -32,6 +33,8 @@ struct Attempt {
     created: TimeMs,
     /// Whether the previous set has the same groups, of the same incarnation.
     can_carry: bool,
+    /// Whether a node may have uploaded files that the set does not name.
+    has_failed_upload: AtomicBool,
 }
 
 impl Attempt {
@@ -52,6 +55,7 @@ impl Backups {
         let is_hourly = previous.is_none_or(|set| set.header.created.0 / HOUR_MS != created.0 / HOUR_MS);
         let attempt = Attempt {
             can_carry: previous.is_some_and(|set| set.splits == shards.parents()),
+            has_failed_upload: AtomicBool::new(false),
             base,
             upload,
             created,
@@ -63,7 +67,15 @@ impl Backups {
         }
         self.destination.start_series().await.map_err(api_error)?;
         let parts = Vec::from_iter(ids.into_iter().map(|id| self.save_part(&attempt, id)));
-        let parts = stream::iter(parts).buffered(UPLOADS).try_collect().await?;
+        // All uploads end before their files are discarded.
+        let parts: Vec<_> = stream::iter(parts).buffered(UPLOADS).collect().await;
+        let parts = match parts.into_iter().collect::<ApiResult<Vec<_>>>() {
+            Ok(parts) => parts,
+            Err(error) => {
+                self.discard(KIND, upload, None).await;
+                return Err(error);
+            }
+        };
         // Everything that the snapshots refer to was committed in the control group before they were built.
         self.control().read_barrier(BARRIER_TIMEOUT).await?;
         if groups.shards() != shards {
@@ -81,6 +93,9 @@ impl Backups {
         let written = self
             .publish(header, upload, parts, shards.parents().to_vec())
             .await?;
+        if attempt.has_failed_upload.into_inner() {
+            self.discard(KIND, upload, Some(&written.manifest)).await;
+        }
         // A leaf of the transparency log stays forever.
         match is_hourly {
             true => self.record(header, &written).await,
@@ -117,6 +132,7 @@ impl Backups {
                 Ok(part) => return Ok(part),
                 Err(cause) => causes.push(format!("node {node} {cause}")),
             }
+            attempt.has_failed_upload.store(true, Ordering::Relaxed);
         }
         let message = format!("group {group} was not saved: {}", causes.join("; "));
         let Some(carried) = attempt.carried(group) else {
@@ -178,6 +194,10 @@ impl Backups {
         replica: &GroupHandle,
         request: &UploadPartRequest,
     ) -> ApiResult<Option<UploadPartResponse>> {
+        // The leader then uploads the part itself, instead of waiting for a call that hangs.
+        if !self.control().leadership().is_leader && self.parts.health.failure().is_some() {
+            return Ok(Some(refusal("cannot use its backup destination")));
+        }
         let (Some(upload), Ok(true)) = (
             UploadId::parse(&request.upload),
             self.destination.has_series().await,

@@ -1,19 +1,19 @@
 //! Scheduled backups (ADR 0050). The control group's leader saves the data, saves the key trees, and prunes.
 
 mod data;
+mod pruning;
 mod retention;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_backup::{
-    Base, Header, Part, SeriesContents, SetManifest, Shared, SharedPart, UploadId, WrittenBackupSet,
-};
+use eunoe_backup::{Base, Header, Part, Reuse, SetManifest, Shared, SharedPart, UploadId, WrittenBackupSet};
 use eunoe_core::control::{self, BackupSetKind};
 use eunoe_core::{Capability, StateView};
 use eunoe_types::{Fault, GroupId, TimeMs};
 use tokio::time::{Instant, sleep_until};
 
+use self::pruning::Pruning;
 use super::{BARRIER_TIMEOUT, Backups, CreatedBackup, api_error};
 use crate::api_error::{ApiError, ApiResult};
 use crate::backup::SetPosition;
@@ -94,9 +94,36 @@ impl Backups {
         }
     }
 
-    /// The key trees are saved and pruned even if the data is not, because they have the erasure requests.
+    /// Saves and prunes. After a failure of the destination it prunes what it can, because that may be full.
     async fn run_round(&self, own: UploadId, prunes: bool, pruned_epoch: &mut Option<u64>) -> ApiResult<()> {
-        self.check_for_export().await?;
+        let health = &self.parts.health;
+        let failures = health.failures();
+        self.check_for_export()
+            .await
+            .inspect_err(|error| self.note_error(error))?;
+        let saved = self.save_and_prune(own, prunes, pruned_epoch).await;
+        if let Err(error) = &saved {
+            self.note_error(error);
+        }
+        match health.failures() == failures {
+            // A group without a quorum is no failure of the destination.
+            true => health.note_saved(failures),
+            false => return saved.and(Box::pin(self.prune_scheduled(own, Pruning::ForRoom)).await),
+        }
+        saved
+    }
+
+    /// The key trees are saved and pruned even if the data is not, because they have the erasure requests.
+    async fn save_and_prune(
+        &self,
+        own: UploadId,
+        prunes: bool,
+        pruned_epoch: &mut Option<u64>,
+    ) -> ApiResult<()> {
+        // Erasures wait for the key trees, and new data cannot be restored without them. So they get the room first.
+        if self.parts.health.is_short_of_room() {
+            Box::pin(self.save_scheduled_keys(own)).await?;
+        }
         let data = Box::pin(self.save_scheduled_data(own)).await;
         Box::pin(self.save_scheduled_keys(own)).await?;
         let exported = self
@@ -104,10 +131,19 @@ impl Backups {
             .with_view(control::last_export)??
             .map(|it| it.epoch);
         if prunes || exported != *pruned_epoch {
-            Box::pin(self.prune_scheduled(own, prunes)).await?;
+            let pruning = if prunes { Pruning::All } else { Pruning::Keys };
+            Box::pin(self.prune_scheduled(own, pruning)).await?;
             *pruned_epoch = exported;
         }
         data
+    }
+
+    /// Deletes the files of an attempt that its set does not name. On a volume with little room, they would take it
+    /// from the next attempt. A later pruning includes them if this fails.
+    async fn discard(&self, kind: BackupSetKind, upload: UploadId, sent: Option<&SetManifest>) {
+        if let Err(error) = self.destination.discard_attempt(kind, upload, sent).await {
+            tracing::debug!(%error, "failed to delete the files of a failed backup");
+        }
     }
 
     /// Reads the newest set, and returns it with the id and the time of the next.
@@ -122,6 +158,16 @@ impl Backups {
             .await
             .map_err(api_error)?;
         let now = self.parts.groups.clock().date_or_own();
+        let age_max = u64::try_from(self.parts.reupload_after.as_millis()).unwrap_or(u64::MAX);
+        // A second copy of an old file must not take the room of a new set.
+        let since = match self.parts.health.is_short_of_room() {
+            true => TimeMs(0),
+            false => TimeMs(now.0.saturating_sub(age_max)),
+        };
+        let base = base.reusing(Reuse {
+            since,
+            damage: self.destination.damage(kind).await.map_err(api_error)?,
+        });
         let last = base.latest.max(self.sent.lock().await.get(&kind).copied());
         let last = last.filter(|last| last.is_of_same_term(own));
         let number = last.map_or(0, |last| last.number.saturating_add(1)).max(now.0);
@@ -172,7 +218,7 @@ impl Backups {
                 .as_ref()
                 .is_some_and(|it| it.upload.is_of_same_term(own))
                 && set.header.control_index == pinned.index()
-                && base.carried(group).is_some()
+                && base.is_sound()
         };
         if let Some(set) = base.set.as_ref().filter(is_current) {
             let header = set.header;
@@ -183,7 +229,10 @@ impl Backups {
         let uploaded = self
             .destination
             .upload_files(kind, upload, pinned.files(), &stored, &count_uploaded);
-        uploaded.await.map_err(api_error)?;
+        if let Err(error) = uploaded.await {
+            self.discard(kind, upload, None).await;
+            return Err(api_error(error));
+        }
         let part = Part {
             group,
             index: pinned.index(),
@@ -198,56 +247,12 @@ impl Backups {
                 created,
             },
         )?;
+        // Key trees in an empty mount point would make it pass for the destination.
+        self.check_directory_for_export().await?;
         let written = self
             .publish(header, upload, vec![(part, shared)], Vec::new())
             .await?;
         self.remember_volume().await;
         Ok(CreatedBackup { header, written })
-    }
-
-    /// Reads the sets of a kind, and returns them with the last manifest that this process has sent in its term.
-    async fn contents(
-        &self,
-        kind: BackupSetKind,
-        own: UploadId,
-    ) -> ApiResult<(SeriesContents, Option<UploadId>)> {
-        let no_export = self.last_keys.lock().await;
-        let index = self.destination.series_index(kind, own.cluster).await;
-        let sent = self.sent.lock().await.get(&kind).copied();
-        drop(no_export);
-        let contents = self.destination.series_contents(index.map_err(api_error)?).await;
-        Ok((
-            contents.map_err(api_error)?,
-            sent.filter(|sent| sent.is_of_same_term(own)),
-        ))
-    }
-
-    /// Prunes the key trees, and optionally the data.
-    async fn prune_scheduled(&self, own: UploadId, with_data: bool) -> ApiResult<()> {
-        let read =
-            |view: &dyn StateView| Ok::<_, Fault>(control::genesis(view)?.zip(control::last_export(view)?));
-        let Some((genesis, export)) = self.control().with_view(read)?? else {
-            return Ok(());
-        };
-        let destination = &self.destination;
-        let now = self.parts.groups.clock().expiry_time();
-        let (keys, sent) = self.contents(BackupSetKind::Keys, own).await?;
-        let Some(kept_keys) = retention::kept_keys(&keys.headers(), genesis.incarnation, export, now) else {
-            return Ok(());
-        };
-        let mut removals = Vec::from_iter(sent.and_then(|sent| keys.removal(sent, &kept_keys, now)));
-        if with_data && !self.is_loading() {
-            let (data, sent) = self.contents(BackupSetKind::Data, own).await?;
-            let kept = retention::kept_data(&data.headers(), &kept_keys, &genesis, now);
-            removals.extend(sent.and_then(|sent| data.removal(sent, &kept, now)));
-        }
-        self.confirm_term(own).await?;
-        // An export that was recorded meanwhile may be among the sets that were not kept.
-        if self.control().with_view(control::last_export)?? == Some(export) {
-            for removal in removals {
-                destination.remove_scheduled(removal).await.map_err(api_error)?;
-            }
-        }
-        Ok(())
     }
 }

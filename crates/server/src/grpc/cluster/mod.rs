@@ -258,6 +258,9 @@ impl Cluster {
             trusted_sha256: trust
                 .map_or_else(Vec::new, |trust| trust.trusted.iter().map(hex::encode).collect()),
             lacks_last_export: state.is_some_and(|state| state.lacks_last_export),
+            backup_failure: state
+                .and_then(|state| state.backup_failure.clone())
+                .unwrap_or_default(),
             recovery,
             sync_time_us: state.and_then(|state| state.sync_time).map(links::micros),
             load: state.and_then(|state| state.load).map(|load| load.0),
