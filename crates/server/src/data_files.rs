@@ -160,5 +160,5 @@ fn seed(path: &Path, cosigned: &CosignedFile) -> Result<SecretBytes, NodeError> 
 pub(crate) fn create_dir(path: &Path) -> Result<(), Fault> {
     use std::os::unix::fs::DirBuilderExt as _;
     let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
-    created.map_err(|error| Fault::io("create the data directory", error))
+    created.map_err(|error| Fault::io(format!("create {}", path.display()), error))
 }

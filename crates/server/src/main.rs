@@ -1,5 +1,7 @@
 //! `eunoed`: runs a node, checks its configuration or its files, or takes part in a restore.
 
+mod restore_commands;
+
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
@@ -10,13 +12,14 @@ use eunoe_cluster::identity::revocations::Revocations;
 use eunoe_cluster::node_error::NodeError;
 use eunoe_server::json::openapi;
 use eunoe_server::oidc::Issuer;
-use eunoe_server::restore::{self, hand_over};
 use eunoe_server::revocation::RevokedFile;
 use eunoe_server::runtime::{self, fsck};
 use eunoe_server::tls::{self, TlsMaterial};
 use eunoe_server::{process, telemetry};
 use eunoe_store::fsck::Condition;
 use mimalloc::MiMalloc;
+
+use crate::restore_commands::{ListBackups, ReleaseShare, Restore};
 
 /// Memory is often allocated on one thread and freed on another, which costs up to a fifth of a node's CPU
 /// time with the C library's allocator. RocksDB uses this allocator too.
@@ -54,6 +57,8 @@ enum Command {
     Fsck(File),
     /// Print the OpenAPI document of the JSON API.
     Openapi,
+    /// List the times that can be restored, from the configured backup destination. The nodes may be stopped.
+    ListBackups(ListBackups),
     /// Restore a realm into this node's empty data directory. Reads from the configured backup destination
     /// and uses the shares that old-cluster nodes offer with `release-share`. If it stops for any reason, run
     /// it again until it reports that it is complete. The node then starts as a single-node cluster.
@@ -62,39 +67,6 @@ enum Command {
     /// what remains. The node can never run again.
     #[command(alias = "hand-over")]
     ReleaseShare(ReleaseShare),
-}
-
-#[derive(Args)]
-struct Restore {
-    #[command(flatten)]
-    file: File,
-    /// The data backup set to restore, as listed by `eunoe cluster backups`. Defaults to the newest.
-    #[arg(long, value_name = "NAME")]
-    data: Option<String>,
-    /// Restore the newest data that was saved by this time, such as 2026-03-04T09:15:00Z. Without an offset it is in
-    /// UTC. The key trees are still the newest, so no erased person returns.
-    #[arg(long, value_name = "TIME", conflicts_with = "data", value_parser = parse_time)]
-    at: Option<u64>,
-    /// The key trees to restore. Defaults to the newest for which old-cluster nodes have shares.
-    #[arg(long, value_name = "NAME")]
-    keys: Option<String>,
-    /// An old-cluster node that will never run again. Required if recovery holders substitute for most of the
-    /// voters. If the node does run again, the realm has two incarnations.
-    #[arg(long, value_name = "ID")]
-    lost: Vec<u64>,
-    /// Only verify the data, one group at a time. The nodes that you add load it after `eunoe cluster set-replicas`, so
-    /// that none needs space for all of it. Keep the backup set until they have.
-    #[arg(long)]
-    spread: bool,
-}
-
-#[derive(Args)]
-struct ReleaseShare {
-    #[command(flatten)]
-    file: File,
-    /// The configuration file of the node that restores the realm.
-    #[arg(long, value_name = "FILE")]
-    to: PathBuf,
 }
 
 #[derive(Args)]
@@ -111,11 +83,12 @@ fn main() {
         Some(Command::CheckConfig(file)) => check_config(&file.config),
         Some(Command::Fsck(file)) => check_files(&file.config),
         Some(Command::Openapi) => print_openapi(),
-        Some(Command::Restore(restore)) => self::restore(restore),
-        Some(Command::ReleaseShare(args)) => release_share(args),
+        Some(Command::ListBackups(args)) => restore_commands::list_backups(args),
+        Some(Command::Restore(args)) => restore_commands::restore(args),
+        Some(Command::ReleaseShare(args)) => restore_commands::release_share(args),
     };
     let code = result.unwrap_or_else(|error| {
-        eprintln!("eunoed: {error}");
+        eprintln!("eunoed: {}", with_causes(&*error));
         FAILED
     });
     // Exit without running exit handlers. They would tear down a database that a remaining thread may be
@@ -176,9 +149,8 @@ const SWAP: &str = "swap is on, so decrypted messages and parts of the root key 
      vault as a test vault";
 
 /// Common set-up for every command that holds keys.
-fn prepare(path: &Path) -> Result<(Config, tokio::runtime::Runtime), Box<dyn std::error::Error>> {
-    let config = load(path)?;
-    placement::check_config(&config)?;
+fn prepare(config: &Config) -> Result<tokio::runtime::Runtime, Box<dyn std::error::Error>> {
+    placement::check_config(config)?;
     telemetry::init(&config.log)?;
     if let Err(error) = process::choose_page_size(config.limits.block_cache_bytes) {
         tracing::warn!(%error, "failed to disable huge pages; this node will use more memory");
@@ -189,110 +161,12 @@ fn prepare(path: &Path) -> Result<(Config, tokio::runtime::Runtime), Box<dyn std
             return Err(SWAP.into());
         }
     }
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    Ok((config, runtime))
-}
-
-/// Returns milliseconds since 1970.
-fn parse_time(text: &str) -> Result<u64, &'static str> {
-    let expected = "expected a time after 1970, such as 2026-03-04T09:15:00Z";
-    let time: prost_types::Timestamp = text.parse().map_err(|_| expected)?;
-    u64::try_from(time.seconds * 1_000 + i64::from(time.nanos / 1_000_000)).map_err(|_| expected)
-}
-
-fn restore(args: &Restore) -> Outcome {
-    let (config, runtime) = prepare(&args.file.config)?;
-    let options = restore::RestoreOptions {
-        data: args.data.clone(),
-        at_ms: args.at,
-        keys: args.keys.clone(),
-        lost: args.lost.clone(),
-        spread: args.spread,
-    };
-    let is_set_up = config.restored;
-    report(&runtime.block_on(restore::restore(config, &options))?);
-    if is_set_up {
-        eprintln!(
-            "next: run `systemctl enable --now eunoed` on all new nodes, and then `eunoe cluster finish-restore DIR`"
-        );
-    }
-    Ok(SUCCESS)
-}
-
-fn report(restored: &restore::Restored) {
-    let nodes = |nodes: &[u64]| {
-        let ids: Vec<String> = nodes.iter().map(ToString::to_string).collect();
-        ids.join(", ")
-    };
-    eprintln!(
-        "the restore is complete: data backup set {} in incarnation {} of the realm; start this node, then \
-         add others",
-        restored.data, restored.incarnation
-    );
-    if restored.spread {
-        eprintln!(
-            "the data is verified but not loaded: add all nodes with this backup destination, then run `eunoe cluster \
-             set-replicas 3`; keep the backup set until a new `eunoe cluster backup` has succeeded"
-        );
-    }
-    let time = |ms: u64| prost_types::Timestamp {
-        seconds: i64::try_from(ms / 1_000).unwrap_or_default(),
-        nanos: 0,
-    };
-    // A restore that an earlier release started has not recorded it.
-    if restored.data_saved_ms > 0 {
-        eprintln!(
-            "the data is from {}: later messages, edits, redactions, rectifications and removals of participants are \
-             lost, except those that `eunoe policy confirm-restore` repeats",
-            time(restored.data_saved_ms)
-        );
-    }
-    eprintln!(
-        "the key trees are {}, saved {}: erasures requested after that are unknown and must be requested again, \
-         and so must revocations of keys and tokens",
-        restored.keys,
-        time(restored.keys_saved_ms)
-    );
-    if !restored.passed_over.is_empty() {
-        eprintln!(
-            "newer key trees were skipped, because no old-cluster node has a share that decrypts them: {}",
-            restored.passed_over.join(", ")
-        );
-    }
-    if !restored.skipped_data.is_empty() {
-        eprintln!(
-            "data backup sets with a later date were skipped: {}",
-            restored.skipped_data.join(", ")
-        );
-    }
-    eprintln!("shares destroyed by their nodes: {}", nodes(&restored.spoke));
-    if !restored.silent.is_empty() {
-        eprintln!(
-            "nodes {} handed over their shares but did not attest that they destroyed them: destroy their \
-             disks, and record that with `eunoe cluster decommission`",
-            nodes(&restored.silent)
-        );
-    }
-    if !restored.in_the_way.is_empty() {
-        eprintln!(
-            "no later erasure reaches DESTROYED while old-cluster nodes {} may have shares of the root \
-             key: destroy their disks, and record that with `eunoe cluster decommission`",
-            nodes(&restored.in_the_way)
-        );
-    }
-}
-
-fn release_share(args: &ReleaseShare) -> Outcome {
-    let bootstrap_config = load(&args.to)?;
-    let (config, runtime) = prepare(&args.file.config)?;
-    runtime.block_on(hand_over::hand_over(config, &bootstrap_config))?;
-    eprintln!("this node holds nothing of the root key and can never run again");
-    eprintln!("next: wait until `eunoed restore` is complete on the new node");
-    Ok(SUCCESS)
+    Ok(tokio::runtime::Builder::new_multi_thread().enable_all().build()?)
 }
 
 fn run(path: &Path) -> Outcome {
-    let (config, runtime) = prepare(path)?;
+    let config = load(path)?;
+    let runtime = prepare(&config)?;
     let data_dir = config.data_dir.clone();
     let result = runtime.block_on(runtime::run(config));
     // Do not let remaining tasks keep the process alive: the graceful part of the shutdown is complete.
@@ -314,6 +188,17 @@ fn run(path: &Path) -> Outcome {
 fn causes(error: &dyn std::error::Error) -> String {
     let causes = std::iter::successors(error.source(), |cause| cause.source());
     causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}
+
+/// Appends the causes that an error's own text does not have.
+fn with_causes(error: &dyn std::error::Error) -> String {
+    let mut text = error.to_string();
+    for cause in std::iter::successors(error.source(), |cause| cause.source()).map(ToString::to_string) {
+        if !text.contains(&cause) {
+            text += &format!(": {cause}");
+        }
+    }
+    text
 }
 
 fn check_files(path: &Path) -> Outcome {

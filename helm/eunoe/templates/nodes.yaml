@@ -53,6 +53,7 @@ spec:
         - name: restore
           args:
             - restore
+            - --unless-started
             {{- with $restore.data }}
             - {{ printf "--data=%s" . | quote }}
             {{- end }}

@@ -23,6 +23,12 @@ pub enum RestoreError {
     /// The node's directory is in use.
     #[error("{0} is not empty, and no restore was started there: a restore requires an empty data directory")]
     NotEmpty(PathBuf),
+    /// The directory was restored earlier, and its node has run since.
+    #[error(
+        "nothing was restored: {0} belongs to node {1}, which an earlier restore created and which has run since. Keep \
+         it, and give the files of a new node with --staged or --config"
+    )]
+    HasRun(PathBuf, NodeId),
     /// Another process is restoring into the directory.
     #[error("another process is restoring a realm into {0}")]
     InProgress(PathBuf),

@@ -51,10 +51,14 @@ pub(crate) fn check(data_dir: &Path) -> Result<(), NodeError> {
 /// shares. Returns when this node has destroyed all its shares. Until then it can be repeated, for the same
 /// bootstrap node.
 pub async fn hand_over(config: Config, bootstrap_node: &Config) -> Result<(), NodeError> {
-    let to = bootstrap_node
-        .member(bootstrap_node.node_id)
-        .filter(|_| bootstrap_node.realm == config.realm);
+    // The nodes that will join list the first one too, and `eunoe setup restore` gives it the lowest id.
+    let to = match bootstrap_node.join {
+        true => bootstrap_node.members.iter().min_by_key(|member| member.node_id),
+        false => bootstrap_node.member(bootstrap_node.node_id),
+    };
+    let to = to.filter(|_| bootstrap_node.realm == config.realm);
     let to = to.ok_or(NodeError::OtherRealm)?.clone();
+    let to_id = to.node_id;
     let material = TlsMaterial::load_for_member(&config)?;
     let directory = PeerDirectory::new(
         config.placement,
@@ -72,7 +76,7 @@ pub async fn hand_over(config: Config, bootstrap_node: &Config) -> Result<(), No
     let holder = opened.map_err(|_| NodeError::Panicked)??;
     let acceptor = Acceptor::peers(&material, directory, HandshakeLimits::default())?;
     tracing::info!(
-        bootstrap_node = %bootstrap_node.node_id,
+        bootstrap_node = %to_id,
         %address,
         "waiting to hand over this node's root share; the node can never run again afterwards"
     );

@@ -21,6 +21,7 @@ mod error;
 pub mod hand_over;
 mod offline_control;
 mod old_cluster;
+pub mod preview;
 mod retirement;
 mod stage;
 mod target;
@@ -116,7 +117,7 @@ struct RestoreContext<'a> {
 }
 
 /// Prepares the data directory of a new incarnation's first node. Safe to repeat at any time; once complete,
-/// it returns the same result.
+/// it returns the same result until the node has run.
 ///
 /// # Errors
 ///
@@ -128,6 +129,9 @@ pub async fn restore(config: Config, options: &RestoreOptions) -> Result<Restore
     let material = TlsMaterial::load(&config).map_err(NodeError::from)?;
     let (target, stage) = Target::open(&config)?;
     let restored = match stage {
+        Some(Stage::Complete(_)) if target.has_run()? => {
+            return Err(RestoreError::HasRun(config.data_dir, config.node_id));
+        }
         Some(Stage::Complete(restored)) => return options.check(restored),
         Some(Stage::Dismissing(restored)) => options.check(restored)?,
         None | Some(Stage::Laying) => start(&config, options, &target, &material).await?,
@@ -158,9 +162,7 @@ async fn start(
     target: &Target,
     material: &TlsMaterial,
 ) -> Result<Restored, RestoreError> {
-    let backup = config.backup.as_ref().ok_or(RestoreError::NoDestination)?;
-    backup.check_key_files()?;
-    let destination = Destination::open(&backup.location(), config.realm)?;
+    let destination = preview::destination(config)?;
     let sets = CandidateSets::list(&destination, config, options).await?;
     let context = RestoreContext {
         config,

@@ -36,7 +36,7 @@ impl Stage {
     pub(super) fn read(data_dir: &Path) -> Result<Option<Self>, Fault> {
         let bytes = match fs::read(data_dir.join(STAGE_FILE)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            read => read.map_err(|error| Fault::io("read the restore's stage file", error))?,
+            read => read.map_err(|error| Fault::io(format!("read from {}", data_dir.display()), error))?,
         };
         let stage = serde_json::from_slice(&bytes);
         stage
@@ -48,7 +48,7 @@ impl Stage {
         let text = serde_json::to_vec_pretty(self);
         let text = text.map_err(|_| Fault::broken("the restore's stage cannot be encoded"))?;
         let written = data_files::write_durably(&data_dir.join(STAGE_FILE), &text);
-        written.map_err(|error| Fault::io("write the restore's stage file", error))
+        written.map_err(|error| Fault::io(format!("write to {}", data_dir.display()), error))
     }
 }
 

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use eunoe_cluster::config::Config;
 use eunoe_cluster::custody::share_cleanup;
 use eunoe_cluster::data_dir::{LOG_DIR, STATE_DIR};
-use eunoe_store::{RocksOptions, RocksStates, SegmentLog, SegmentLogOptions};
-use eunoe_types::Fault;
+use eunoe_store::{LogEngine as _, RocksOptions, RocksStates, SegmentLog, SegmentLogOptions};
+use eunoe_types::{Fault, GroupId};
 use rustix::fs::FlockOperation;
 
 use super::stage::{STAGE_DRAFT, STAGE_FILE, Stage};
@@ -102,6 +102,17 @@ impl Target {
         Stage::Dismissing(restored.clone()).write(&self.root)
     }
 
+    /// Whether the restored node has been started. A restore leaves its Raft log without a vote.
+    pub(super) fn has_run(&self) -> Result<bool, Fault> {
+        let dir = self.root.join(LOG_DIR);
+        // Only a disaster removes it, and opening it would hide that.
+        if !dir.exists() {
+            return Ok(true);
+        }
+        let log = SegmentLog::open(&dir, &SegmentLogOptions::default())?;
+        Ok(log.group(GroupId::CONTROL).vote.is_some())
+    }
+
     /// Allows the node to start.
     pub(super) fn finish(&self, restored: &Restored) -> Result<(), Fault> {
         Stage::Complete(restored.clone()).write(&self.root)
@@ -109,7 +120,7 @@ impl Target {
 }
 
 fn lock(root: &Path) -> Result<File, RestoreError> {
-    let opened = File::open(root).map_err(|error| Fault::io("open the data directory", error))?;
+    let opened = File::open(root).map_err(|error| Fault::io(format!("open {}", root.display()), error))?;
     match rustix::fs::flock(&opened, FlockOperation::NonBlockingLockExclusive) {
         Ok(()) => Ok(opened),
         Err(rustix::io::Errno::WOULDBLOCK) => Err(RestoreError::InProgress(root.to_owned())),

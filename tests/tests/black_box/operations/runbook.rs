@@ -1,4 +1,5 @@
-//! Runs the commands of docs/operations/restore.md as they are written, apart from addresses and paths.
+//! Runs the commands of docs/operations/restore.md as they are written, apart from addresses and paths. `install.rs`
+//! runs the restore with its real paths and user.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -25,6 +26,7 @@ const SITES: [&str; 5] = [
     "se/sto/sto1",
     "it/mil/mil1",
 ];
+const AS_EUNOE: &str = "runuser -u eunoe -- eunoed ";
 const CHATS: usize = 12;
 
 struct Machines<'a> {
@@ -136,9 +138,10 @@ impl<'a> Machines<'a> {
     fn eunoed(&self, id: u64, arguments: &str) -> Command {
         let mut command = Command::new(programs::eunoed());
         command.current_dir(self.dir).args(arguments.split_whitespace());
-        command
-            .args(["--config", &format!("etc-{id}/eunoed.toml")])
-            .kill_on_drop(true);
+        if !arguments.contains("--staged") {
+            command.args(["--config", &format!("etc-{id}/eunoed.toml")]);
+        }
+        command.kill_on_drop(true);
         command
     }
 
@@ -240,12 +243,15 @@ impl<'a> Machines<'a> {
         until_succeeds(self.dir, &format!("{OPERATOR} cluster backup")).await;
         assert_eq!(self.next("systemctl"), "disable --now eunoed");
         self.kill(&[1, 2, 3]).await;
+        let list = self.next(AS_EUNOE);
+        assert!(self.eunoed(1, &list).output().await.unwrap().status.success());
         let line = self.next("eunoe ");
         let new = Vec::from_iter(6..6 + count);
         let start = line.find("10.").unwrap();
         let end = line.find(" --like").unwrap();
         let line = line.replace(&line[start..end], &self.locations(5, new.len()));
-        let line = line.replace("old.toml", "etc-1/eunoed.toml");
+        let line = line.replace("old.toml", "etc-1/eunoed.toml").replace('\'', "");
+        let line = line.replace("/var/lib/eunoe", self.dir.to_str().unwrap());
         let planned = succeeds(self.dir, &line).await;
         assert_eq!(succeeds(self.dir, &line).await, planned);
         for id in &new {
@@ -257,7 +263,8 @@ impl<'a> Machines<'a> {
                 .contains("run `eunoed restore` first")
         );
 
-        let release = self.next("eunoed ").replace("new.toml", "etc-6/eunoed.toml");
+        self.next("chown ");
+        let release = self.next(AS_EUNOE).replace("/etc/eunoe/new", "etc-7");
         let _old = [1, 2, 3].map(|id| {
             self.eunoed(id, &release)
                 .stdout(Stdio::null())
@@ -265,7 +272,7 @@ impl<'a> Machines<'a> {
                 .spawn()
                 .unwrap()
         });
-        let mut restore = self.next("runuser -u eunoe -- eunoed ");
+        let mut restore = self.next(AS_EUNOE).replace("/etc/eunoe/new", "etc-6");
         restore += if planned["next"].as_str().unwrap().contains("--spread") {
             " --spread"
         } else {
@@ -277,8 +284,8 @@ impl<'a> Machines<'a> {
             output.status.success().then_some(output.stderr)
         })
         .await;
-        let start = self.next("systemctl");
-        assert!(String::from_utf8_lossy(&printed).contains(&format!("next: run `systemctl {start}`")));
+        let start = self.next("mv /etc/eunoe/new/* /etc/eunoe/ && systemctl");
+        assert!(String::from_utf8_lossy(&printed).contains(&format!("run `systemctl {start}`")));
         new.iter().for_each(|id| self.start_node(*id));
         let finish = format!("{OPERATOR} {}", self.next("eunoe "));
         until_succeeds(

@@ -238,7 +238,16 @@ async fn a_restore_to_a_time_has_the_data_of_then_and_the_erasures_of_now() {
     );
     let refused = new.restore(&["--at", "2200-01-01"]).await.unwrap_err();
     assert!(refused.contains("is complete only up to"), "{refused}");
-    new.restore(&["--at", &at]).await.unwrap();
+    let listed = new.list_backups(&[]).await;
+    assert!(listed.len() > 2 && listed[0][3] == manual["name"], "{listed:?}");
+    let [chosen] = &new.list_backups(&["--at", &at]).await[..] else {
+        panic!("a preview has one row");
+    };
+    let printed = new.restore(&["--at", &at]).await.unwrap();
+    assert!(
+        printed.contains(&format!("data backup set {} ", chosen[3])),
+        "{printed}"
+    );
     let refused = new.restore(&["--at", "2200-01-01"]).await.unwrap_err();
     assert!(refused.contains("this directory is restored from"), "{refused}");
     new.start();
@@ -248,6 +257,11 @@ async fn a_restore_to_a_time_has_the_data_of_then_and_the_erasures_of_now() {
         read_conversation(&client, &bert).await.0.last().unwrap(),
         "in time"
     );
+    new.stop().await;
+    let refused = new.restore(&[]).await.unwrap_err();
+    assert!(refused.contains("nothing was restored"), "{refused}");
+    let printed = new.restore(&["--unless-started"]).await.unwrap();
+    assert!(!printed.contains("complete"), "{printed}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -143,6 +143,20 @@ impl NewNode {
         self.configured()["tls"]["cert"].as_str().unwrap().to_owned()
     }
 
+    /// Returns the rows that `eunoed list-backups` prints.
+    pub(crate) async fn list_backups(&self, arguments: &[&str]) -> Vec<Vec<String>> {
+        let mut command = Command::new(programs::eunoed());
+        command
+            .args(["list-backups", "--config"])
+            .arg(&self.config)
+            .args(arguments);
+        let output = command.output().await.unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let printed = String::from_utf8(output.stdout).unwrap();
+        let cells = |row: &str| row.split_whitespace().map(str::to_owned).collect();
+        printed.lines().skip(1).map(cells).collect()
+    }
+
     fn restore_command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(programs::eunoed());
         command

@@ -207,18 +207,19 @@ fn configure(inventory: &Inventory, dir: &Path, plan: &Plan, settings: &Table) -
 
 fn report(output: Output, dir: &Path, inventory: &Inventory, plan: &Plan) -> Result<(), Failure> {
     let first = plan.nodes.first().map_or(0, |node| node.id);
-    let config = node_dir(dir, first).join(CONFIG);
     let word = nodes::shell_word(&dir.display().to_string());
     let spread = if plan.nodes.len() > 3 { " --spread" } else { "" };
+    let in_place = inventory.config_dir.replace("{id}", "ID");
+    let staged = format!("{in_place}/new");
+    let of_first = inventory.config_dir.replace("{id}", &first.to_string());
     let next = format!(
-        "copy each node's files to {} on its machine, and delete its node.key here. Then run\n  \
-         on each old node with a vault, stopped, with a copy of {}:\n    eunoed release-share --to new.toml\n  \
-         meanwhile on node {first}, as the service's user:\n    eunoed restore{spread}\n  \
-         then on all new nodes:\n    systemctl enable --now eunoed\n  \
-         and here:\n    eunoe cluster finish-restore {word}\n\
-         Do not overwrite the files of an old node before it has released its share",
-        inventory.config_dir,
-        config.display()
+        "copy each node's files to {staged} on its machine, and delete its node.key here. Give them and the data volume \
+         to the user eunoe. Then run\n  \
+         on each old node with a vault, stopped, with the {CONFIG} of any new node:\n    \
+         runuser -u eunoe -- eunoed release-share --to {staged}/{CONFIG}\n  \
+         meanwhile on node {first}:\n    runuser -u eunoe -- eunoed restore --staged {of_first}/new{spread}\n  \
+         once that is complete, on all new nodes:\n    mv {staged}/* {in_place}/\n    systemctl enable --now eunoed\n  \
+         and here:\n    eunoe cluster finish-restore {word}"
     );
     let described = Vec::from_iter(plan.nodes.iter().map(|node| nodes::describe(dir, node)));
     output::result(output, &json!({"nodes": described, "next": next}), || {
