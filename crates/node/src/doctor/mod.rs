@@ -1,6 +1,7 @@
 //! Checks the cluster's status, and states how to fix each problem.
 
 mod authorities;
+mod backups;
 mod links;
 mod quorums;
 mod receipts;
@@ -11,7 +12,7 @@ use std::collections::BTreeSet;
 use eunoe_cluster::config::Config;
 use eunoe_cluster::env;
 use eunoe_proto::accountability::Finding;
-use eunoe_proto::cluster::{GetStatusResponse as Status, Node, NodeState, Survival, Tolerance};
+use eunoe_proto::cluster::{GetStatusResponse as Status, Node, NodeState, Tolerance};
 use eunoe_rights::accountability::reports::finding::Check;
 
 /// Clock offset from which a node gets a warning.
@@ -20,8 +21,6 @@ const OFFSET_MS: u64 = 5_000;
 const FENCE_MS: u64 = 3_600_000;
 /// Age from which ciphertext that is not purged gets a warning.
 const UNPURGED_S: u64 = 86_400;
-/// Age from which the newest data backup gets a warning.
-const BACKUP_MS: u64 = 2 * 86_400_000;
 const ROLLED_BACK: &str = "Erased people may be readable again. Keep all disks, and follow \"A rolled-back cluster\" in the manual.";
 
 /// Returns the nodes that are members of the cluster.
@@ -124,104 +123,6 @@ fn vaults(status: &Status, is_development: bool) -> Vec<Finding> {
     ))
 }
 
-/// Checks that the destination has something to restore.
-fn restorable(check: &mut Check, survival: &Survival, now_ms: u64) {
-    let interval_ms = survival.backup_interval_seconds.saturating_mul(1_000);
-    let fix = match interval_ms {
-        0 => "Set `interval_s = 60` in `[backup]`, or run `eunoe cluster backup` from a timer.",
-        _ => {
-            "The log of the control group's leader names the group that it cannot save, or the destination's error. \
-             If the destination was emptied, run `eunoe cluster backup`."
-        }
-    };
-    if !survival.damaged_set.is_empty() {
-        check.fail(
-            format!("The newest backup set, {}, is damaged.", survival.damaged_set),
-            "With `interval_s`, the next backup uploads its files again. Otherwise run `eunoe cluster backup`. Then run \
-             another drill.",
-        );
-    }
-    match survival.data_saved_ms.map(|saved| now_ms.saturating_sub(saved)) {
-        _ if !survival.destination_checked => check.warn(
-            "This node could not read the backup destination, so it is unknown what can be restored.",
-            "Check this node's `[backup]` section and its log.",
-        ),
-        None => check.warn(
-            "The backup destination has no data backup that can be restored.",
-            fix,
-        ),
-        // The same limit as that of the alert.
-        Some(age) if interval_ms > 0 && age > 3 * interval_ms + 300_000 => check.fail(
-            format!(
-                "The scheduled backups are behind: a restore would lose up to {} minutes.",
-                age.div_ceil(60_000)
-            ),
-            fix,
-        ),
-        Some(age) if interval_ms == 0 && age > BACKUP_MS => {
-            check.warn(
-                format!("The newest data backup is {} hours old.", age / 3_600_000),
-                fix,
-            );
-        }
-        Some(_) => {}
-    }
-}
-
-/// Backups stop if the control group's leader cannot use the destination. It hands over to a node that can.
-fn destinations(check: &mut Check, status: &Status) {
-    let leader = status.groups.first().and_then(|control| control.leader);
-    let fix = "Mount the destination, give it room, or correct the node's access to it. Backups then resume by themselves.";
-    for node in members(status).filter(|node| !node.backup_failure.is_empty()) {
-        let message = format!("Node {} cannot back up: {}.", node.id, node.backup_failure);
-        match leader == Some(node.id) {
-            true => check.fail(message, fix),
-            false => check.warn(message, fix),
-        }
-    }
-}
-
-fn backups(status: &Status, survival: &Survival, now_ms: u64) -> Vec<Finding> {
-    let mut check = Check::new("backups", "");
-    match &status.backups {
-        None => check.warn(
-            "No backup destination is configured.",
-            "Add a `[backup]` section with `interval_s = 60` to each node's configuration.",
-        ),
-        Some(backups) if backups.awaits_export => check.warn(
-            "The current key trees are not exported, so erasures stay REKEYED.",
-            "If this lasts more than a minute, check that the leader reaches the backup destination.",
-        ),
-        Some(_) => {}
-    }
-    if status.backups.is_some() {
-        restorable(&mut check, survival, now_ms);
-    }
-    for id in status
-        .backups
-        .iter()
-        .flat_map(|backups| &backups.without_destination)
-    {
-        check.warn(
-            format!("Node {id} has no backup destination."),
-            "Give it the `[backup]` section of the others.",
-        );
-    }
-    destinations(&mut check, status);
-    for node in members(status).filter(|node| node.lacks_last_export) {
-        check.fail(
-            format!(
-                "The backup destination of node {} lacks the last export of the key trees.",
-                node.id
-            ),
-            "Give all nodes the same destination, and run `eunoe cluster backup`.",
-        );
-    }
-    check.or_passed(
-        "The backup destination has the current key trees and a data backup from the last two days.",
-    )
-}
-
 fn clocks(status: &Status) -> Vec<Finding> {
     let mut check = Check::new("clocks", "");
     let Some(clock) = &status.clock else {
@@ -304,7 +205,7 @@ pub fn findings(status: &Status, config: &Config, fence_age_ms: u64) -> Vec<Find
         vaults(status, config.development),
         receipts::check(members(status), &config.audit, config.development),
         authorities::check(members(status)),
-        backups(status, &survival, env::now().0),
+        backups::backups(status, &survival, env::now().0),
         clocks(status),
         erasures(status, fence_age_ms),
         version(status),
@@ -318,46 +219,4 @@ pub fn tolerance_of(status: &Status, group: Option<u32>) -> Tolerance {
     all.find(|it| it.group == group && !it.exported_root)
         .cloned()
         .unwrap_or_default()
-}
-
-#[cfg(test)]
-mod tests {
-    use eunoe_proto::accountability::Severity;
-    use eunoe_proto::cluster::BackupStatus;
-
-    use super::*;
-
-    #[test]
-    fn backups_pass_only_with_recent_data_in_a_destination_that_was_read() {
-        let status = Status {
-            backups: Some(BackupStatus::default()),
-            ..Default::default()
-        };
-        for (destination_checked, data_saved_ms, damaged_set, expected) in [
-            (true, Some(BACKUP_MS), "", Severity::Ok),
-            (true, Some(0), "", Severity::Warning),
-            (true, None, "", Severity::Warning),
-            (false, None, "", Severity::Warning),
-            (true, Some(BACKUP_MS), "1-1", Severity::Failure),
-        ] {
-            let damaged_set = damaged_set.to_owned();
-            let survival = Survival {
-                destination_checked,
-                data_saved_ms,
-                damaged_set,
-                ..Default::default()
-            };
-            let found = backups(&status, &survival, BACKUP_MS + 1).remove(0);
-            assert!(found.severity() == expected, "{}", found.message);
-        }
-        for (now_ms, expected) in [(480_000, Severity::Ok), (480_001, Severity::Warning)] {
-            let survival = Survival {
-                destination_checked: true,
-                data_saved_ms: Some(0),
-                backup_interval_seconds: 60,
-                ..Default::default()
-            };
-            assert!(backups(&status, &survival, now_ms)[0].severity() == expected);
-        }
-    }
 }
