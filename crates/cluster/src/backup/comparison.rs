@@ -1,5 +1,5 @@
-//! Notices that a node's backup destination fails, or differs from the others'. Each node looks for the last recorded export of the
-//! key trees at its own destination, so the result does not depend on how the destinations are spelled.
+//! Notices that a node's backup destination fails, or differs from the others'. Each node looks for the last recorded
+//! export of the key trees at its own destination, so the result does not depend on how the destinations are spelled.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -23,6 +23,7 @@ struct State {
     /// How often a probe has ended a failure since this node last saved a set. A probe's few bytes can fit where no set
     /// does, and the leadership would then keep moving between such nodes.
     probes_passed: u32,
+    last_probe: Option<Instant>,
     /// No probe counts before this.
     paused_until: Option<Instant>,
     last_full: Option<Instant>,
@@ -54,7 +55,13 @@ impl DestinationHealth {
         if cause.contains(eunoe_backup::FULL) {
             state.last_full = Some(Instant::now());
         }
-        if state.failure.replace(cause.to_owned()).is_none() && state.probes_passed > 0 {
+        if state.failure.replace(cause.to_owned()).is_some() {
+            return;
+        }
+        // A follower may never save a set, and a failure after so long is no relapse.
+        if state.last_probe.is_none_or(|at| at.elapsed() > PAUSE_MAX) {
+            state.probes_passed = 0;
+        } else {
             let pause = PAUSE_MIN.saturating_mul(2u32.saturating_pow(state.probes_passed - 1));
             state.paused_until = Some(Instant::now() + pause.min(PAUSE_MAX));
         }
@@ -80,6 +87,7 @@ impl DestinationHealth {
     pub(crate) fn note_passed_probe(&self) {
         let mut state = self.state();
         state.failure = None;
+        state.last_probe = Some(Instant::now());
         state.probes_passed = state.probes_passed.saturating_add(1);
     }
 }
@@ -105,6 +113,8 @@ mod tests {
             assert_eq!(pause().await, expected);
         }
         health.note_saved(health.failures());
+        assert_eq!(pause().await, 0);
+        tokio::time::advance(2 * PAUSE_MAX).await;
         assert_eq!(pause().await, 0);
     }
 

@@ -127,11 +127,11 @@ async fn a_leader_whose_volume_hangs_hands_over() {
     copy_dir(&world.sets().join("keys"), &disk.path().join("sets/keys"));
     disk.freeze();
     world.mount(1, &disk.path());
-    until_true("the call has timed out", async || {
+    until_true("a call has timed out", async || {
         world
             .cluster
             .log(1)
-            .contains("the backup destination does not respond")
+            .contains("this node cannot back the cluster up")
     })
     .await;
     world.assert_erases_and_backs_up("anna").await;
