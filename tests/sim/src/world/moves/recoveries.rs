@@ -254,6 +254,8 @@ impl World {
         let returns = self.now + self.random.random_range(0..RETURN_MAX);
         let restarts = self.now + self.random.random_range(0..2 * RETURN_MAX);
         let mut steps_to_crash = self.random.random_range(0..30u32).checked_sub(10);
+        // A random time alone is seldom later than the start of the new group.
+        let waits_for_start = self.random.random_ratio(1, 3);
         let end = self.now + 3 * STEP_MAX;
         let mut started = None;
         let mut is_away = true;
@@ -279,7 +281,7 @@ impl World {
                 self.crash(at, how);
                 self.start(at);
             }
-            if is_away && self.now >= returns {
+            if is_away && self.now >= returns && (started.is_some() || !waits_for_start) {
                 self.net.open_all();
                 LOST.into_iter().for_each(|at| self.start(at));
                 is_away = false;
