@@ -332,7 +332,7 @@ async fn no_share_is_destroyed_before_the_key_trees_that_follow_are_exported() {
     let erasure = erase(&client, subject("anna", true)).await;
     let rekeyed = wait_for(&client, &erasure.id, ErasureState::Rekeyed).await;
     assert!(rekeyed.awaits_export);
-    let failed = "failed to export this epoch's key trees: a request to the backup destination failed";
+    let failed = "failed to export this epoch's key trees: the backup destination failed a request";
     until_true("the export is retried", async || {
         count_in_logs(&world.cluster, failed) > 1
     })
