@@ -63,6 +63,8 @@ struct ForcedCompaction {
     took: Option<Duration>,
     /// Whether the disk is at or near its reserve, so that writes wait for the space of erased data.
     needs_space: bool,
+    /// Whether the batching has ended. A compaction that has failed for lack of space continues once there is some.
+    is_due: bool,
     replaced: Replaced,
 }
 
@@ -110,6 +112,7 @@ impl ForcedCompaction {
             deadline,
             took: None,
             needs_space: false,
+            is_due: false,
             replaced: Replaced::default(),
         }
     }
@@ -259,7 +262,8 @@ impl ForcedCompaction {
         let waited = self
             .unpurged_since
             .map(|since| now.duration_since(since).max(age));
-        waited.is_some_and(|waited| waited >= self.batching_delay())
+        self.is_due = waited.is_some_and(|waited| self.is_due || waited >= self.batching_delay());
+        self.is_due
     }
 
     /// Records a complete compaction that started after `installed` snapshot installs. Earlier processes of
@@ -404,6 +408,17 @@ mod tests {
         );
         assert!(!compaction.is_compaction_due(3, 3, quarter));
         assert!(compaction.is_compaction_due(5, 3, quarter));
+    }
+
+    #[test]
+    fn a_compaction_that_a_full_disk_has_started_stays_due_with_more_space() {
+        let mut compaction = ForcedCompaction::new(Duration::from_secs(3_600));
+        compaction.needs_space = true;
+        assert!(compaction.is_compaction_due(3, 0, Duration::ZERO));
+        compaction.needs_space = false;
+        assert!(compaction.is_compaction_due(3, 0, Duration::ZERO));
+        assert!(!compaction.is_compaction_due(3, 3, Duration::ZERO));
+        assert!(!compaction.is_compaction_due(4, 3, Duration::ZERO));
     }
 
     #[test]
