@@ -64,12 +64,13 @@ impl SeriesContents {
         Some(self.removal_before(newest, Some(newest), kept, now))
     }
 
-    /// Like [`Self::removal`], for a leader that cannot write a manifest, as on a full volume. Time takes the place of that
-    /// manifest: none arrives `ORPHAN_MS` after its start, so a late set is based on the last old one or on a later one.
-    /// `now` must be from before the listing.
+    /// Like [`Self::removal`], for a leader that cannot write a manifest, as on a full volume. Time takes the place of
+    /// that manifest: none arrives `ORPHAN_MS` after its start. A set of twice that age had therefore arrived when any
+    /// set in flight started, which is based on it or on a later one. `now` must be from before the listing.
     pub fn removal_without_own(self, kept: &[Header], now: TimeMs) -> Removal {
         let mut intact = self.sets.iter().filter(|(_, header)| header.is_some());
-        let last_old = intact.rfind(|(name, _)| is_old(name.upload, now));
+        let earliest_start = TimeMs(now.0.saturating_sub(ORPHAN_MS));
+        let last_old = intact.rfind(|(name, _)| is_old(name.upload, earliest_start));
         let first_kept = last_old.map_or_else(UploadId::default, |(name, _)| name.upload);
         self.removal_before(first_kept, None, kept, now)
     }

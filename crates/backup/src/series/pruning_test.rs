@@ -59,6 +59,8 @@ struct World {
     requests: Vec<Request>,
     /// The sets that arrived after a later one. Only the age of their files protects them.
     overdue: BTreeSet<SetName>,
+    /// When a manifest last arrived more than `ORPHAN_MS` after the start of its set.
+    last_late_arrival: u64,
     outages: [Option<Outage>; NODES],
     /// How many files fit, if that is limited.
     capacity: Option<usize>,
@@ -129,11 +131,13 @@ impl World {
         contents
     }
 
-    /// Only this pruning assumes that no manifest arrives so long after the start of its set.
+    /// Only this pruning assumes that no manifest arrives so long after the start of its set. So it loses the sets in
+    /// flight that would, and those that started before one did.
     fn list_for_room(&mut self) -> Step {
         let now = self.now;
+        let earliest_start = now.saturating_sub(ORPHAN_MS).max(self.last_late_arrival);
         self.requests.retain(|request| match request {
-            Request::Publish(set) => set.header.created.0 + ORPHAN_MS >= now,
+            Request::Publish(set) => set.header.created.0 >= earliest_start,
             Request::Remove(_) => true,
         });
         Step::MakeRoom(self.list(), TimeMs(now))
@@ -242,6 +246,9 @@ impl World {
                 if self.sets.keys().any(|other| other.upload > upload) {
                     self.overdue.insert(name.clone());
                 }
+                if upload.number + ORPHAN_MS < self.now {
+                    self.last_late_arrival = self.now;
+                }
                 self.sets.insert(name, *set);
             }
             Request::Remove(mut removal) => {
@@ -309,7 +316,7 @@ proptest! {
         world.requests.clear();
         world.outages = [None; NODES];
         world.act(0, 0, 0);
-        world.act(3, 0, 0);
+        world.now += 2 * ORPHAN_MS;
         let needed = world.sets.values().next_back().map_or(0, |set| set.shared_files().count());
         world.capacity = Some(world.files.len().max(needed + 3));
         world.drill();
@@ -330,4 +337,27 @@ proptest! {
         }
         prop_assert_eq!((world.sets.len(), world.files.len()), (1, 3));
     }
+}
+
+#[test]
+fn making_room_keeps_the_base_of_a_set_that_started_before_a_slow_manifest_arrived() {
+    let mut world = World {
+        leaders: vec![Step::Idle],
+        ..World::default()
+    };
+    let send = |world: &mut World| (0..3).for_each(|_| world.act(7, 0, THREE_TABLES));
+    world.round();
+    // The second set shares no file with the first, and takes almost as long as it may.
+    (0..3).for_each(|_| world.act(7, 0, 0b100));
+    world.now += ORPHAN_MS - 100;
+    send(&mut world);
+    world.deliver(0);
+    world.now += 200;
+    world.leaders[0] = world.list_for_room();
+    world.step(0, 1);
+    while let Some(last) = world.requests.len().checked_sub(1) {
+        world.deliver(last);
+    }
+    assert_eq!(world.sets.len(), 3);
+    assert!(world.sets.values().all(|set| world.is_complete(set)));
 }
