@@ -60,3 +60,9 @@ export async function failure(call: Promise<unknown>) {
   assert.ok(error instanceof EunoeError, `expected an EunoeError, got ${String(error)}`);
   return error;
 }
+
+/** Fails the body once `cut` is aborted. After a garbage collection, the signal of Node's `fetch` may not reach it. */
+export async function cuttable(responding: Promise<Response>, cut: AbortSignal): Promise<Response> {
+  const response = await responding;
+  return new Response(response.body?.pipeThrough(new TransformStream(), { signal: cut }), response);
+}

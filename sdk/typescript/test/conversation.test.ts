@@ -8,7 +8,7 @@ import { Agent } from "undici";
 
 import * as browser from "../src/browser.js";
 import * as sdk from "../src/node.js";
-import { failure } from "./cluster.js";
+import { cuttable, failure } from "./cluster.js";
 import { agent, asVisitor, clients, cluster, path, platform, purpose, sign, take, tenant, texts } from "./shop.js";
 
 test("a visitor and an agent chat with their tokens, and only the agent sees a note", async () => {
@@ -103,8 +103,10 @@ test("events continue after an outage that outlasts the retries, and waiting mes
     tenant,
     token: sign({ role: "subject", subject: "v/9", agent: "agent/1" }),
     timeouts: { callMs: 3_000 },
-    fetch: (url, init) =>
-      fetch(url, { ...init, ...{ dispatcher }, signal: AbortSignal.any([network.signal, init!.signal!]) }),
+    fetch(url, init) {
+      const signal = AbortSignal.any([network.signal, init!.signal!]);
+      return cuttable(fetch(url, { ...init, ...{ dispatcher }, signal }), network.signal);
+    },
   });
   clients.push(client);
   const chat = await client.conversation({ purpose, name: "support" });

@@ -11,7 +11,7 @@ import { Agent } from "undici";
 
 import * as browser from "../src/browser.js";
 import * as sdk from "../src/node.js";
-import { collect, failure } from "./cluster.js";
+import { collect, cuttable, failure } from "./cluster.js";
 import { agent, asVisitor, clients, cluster, connect, path, platform, purpose, sign, take, tenant, texts, watch } from "./shop.js";
 
 const numbers = (from: number, to: number) => Array.from({ length: to - from }, (_, n) => String(from + n));
@@ -111,7 +111,7 @@ test("one stream serves all conversations and handlers, and outlasts a failing t
       const headers = new Headers(init!.headers);
       // Damages the signature, so that the node asks for a new token as it does after an expiry.
       if (isRejected && faults.length > 0) headers.set("authorization", `${headers.get("authorization")!}AAAA`);
-      return fetch(url, { ...init, ...{ dispatcher }, headers, signal });
+      return cuttable(fetch(url, { ...init, ...{ dispatcher }, headers, signal }), network.signal);
     },
   });
   clients.push(client);

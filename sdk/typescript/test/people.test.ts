@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import * as sdk from "../src/node.js";
-import { failure } from "./cluster.js";
+import { cuttable, failure } from "./cluster.js";
 import { connectPage, connectWith, platform, purpose, sign, take, texts, tokenOf, watch } from "./shop.js";
 
 const stored = async (id: string) => texts(await (await platform.conversation({ purpose, id })).history());
@@ -52,7 +52,7 @@ test("a stream does not reconnect as another person", async () => {
   const network = new AbortController();
   const client = await connectPage(
     () => tokenOf(signedIn),
-    (_, pass, { signal }) => pass({ signal: AbortSignal.any([network.signal, signal!]) }),
+    (_, pass, { signal }) => cuttable(pass({ signal: AbortSignal.any([network.signal, signal!]) }), network.signal),
   );
   const chat = await client.conversation({ purpose, current: true });
   const view = watch(chat);
