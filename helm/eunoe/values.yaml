@@ -105,10 +105,17 @@ backup:
   # Verifies each backup before older ones are deleted. A node then needs twice its size in free space.
   drill: false
 
-# Restores the realm into `nodes`, which must have new ids.
+# `from` or `vaultCopies` restores a backup of the realm into `nodes`, which must have new ids. After the loss of the
+# namespace, see docs/operations/kubernetes-recovery.md.
 restore:
   # The entries of the old nodes whose vaults survive.
   from: []
+  # Takes the shares from a backup with `vault_copies = true`, and deletes the old nodes' keys in the key server. Needs
+  # `realm`, and the old ids in `lostNodes`.
+  vaultCopies: false
+  # For each old node whose keys the `[vault]` of `config` cannot reach: a file from `extraVolumes` with such a table.
+  oldVaults: []
+  #  - {id: 1, file: /etc/old-vaults/1.toml}
   # The names of the backup sets. They default to the newest.
   data: ""
   keys: ""
@@ -116,6 +123,8 @@ restore:
   at: ""
   # Loads each data group only onto its replicas, for data that one node cannot hold. Needs `replicas.count`.
   spread: false
+  # Instead of all the above: starts the old `nodes` on their retained volumes, with new keys. Needs `realm`.
+  retainedVolumes: false
 
 # Schedules each node only on machines in the country of its site.
 residency:
@@ -161,6 +170,11 @@ storage:
   className: null
   # An upgrade can raise it, if the storage class allows expansion.
   size: 100Gi
+  # Checks whether the volumes outlive their claims, for the install notes and `eunoe doctor`. Helm then needs
+  # permission to get PersistentVolumes, and to get and list StorageClasses. A new result restarts the nodes.
+  checkRetention: false
+  # Your own answer, true or false, if the check is off or finds none, as under Argo CD. It changes no volume.
+  retained: null
 
 resources:
   requests:

@@ -1,11 +1,13 @@
 """Renders the Helm chart for its tests, without Kubernetes."""
 
+import contextlib
 import json
 import os
 import shutil
 import subprocess
 import tempfile
 import unittest
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -56,14 +58,28 @@ def helm(*arguments: str, values: Object) -> str:
     return result.stdout
 
 
-def render(live: Object | None = None, chart: str = "helm/eunoe", **values: Any) -> Object:
-    """Returns the rendered objects by "KIND/NAME". `live` has those that the API server would return."""
+@contextlib.contextmanager
+def seeing(live: Object | None, chart: str) -> Iterator[str]:
+    """Yields the path of a chart whose lookups return the objects in `live`."""
     with tempfile.TemporaryDirectory() as work:
         if live:
             chart = str(shutil.copytree(ROOT / chart, f"{work}/eunoe"))
             Path(chart, "templates/_lookup.tpl").write_text(LOOKUP % json.dumps(json.dumps(live)))
-        documents = yaml.load_all(helm("template", "chats", chart, values=values), StrictLoader)
+        yield chart
+
+
+def render(live: Object | None = None, chart: str = "helm/eunoe", **values: Any) -> Object:
+    """Returns the rendered objects by "KIND/NAME". `live` has those that the API server would return."""
+    with seeing(live, chart) as path:
+        documents = yaml.load_all(helm("template", "chats", path, values=values), StrictLoader)
     return {f"{each['kind']}/{each['metadata']['name']}": each for each in documents if each}
+
+
+def install_notes(live: Object | None = None, **values: Any) -> str:
+    """Returns the notes as one line."""
+    with seeing(live, "helm/eunoe") as path:
+        printed = helm("install", "chats", path, "--dry-run=client", values=values)
+    return " ".join(printed.split("\nNOTES:\n")[1].split())
 
 
 def pod(objects: Object, name: str = "StatefulSet/chats-1") -> Any:

@@ -13,6 +13,7 @@ from rendering import (
     ChartTest,
     Object,
     helm,
+    install_notes,
     jobs_input,
     nodes,
     pod,
@@ -23,6 +24,16 @@ from rendering import (
 
 DUTCH = ["europe-west4", "nl-ams", "westeurope"]
 CONSOLE: Object = {"enabled": True, "tenant": "acme"}
+RETENTION = "EUNOE_VOLUME_RETENTION"
+VELERO = "backup.velero.io/backup-volumes-excludes"
+COPIES = "[backup]\nvault_copies = true\n"
+RETAINED: Object = ISSUED | {"realm": "a" * 32, "restore": {"retainedVolumes": True}}
+FROM_BUCKET: Object = ISSUED | {
+    "realm": "a" * 32,
+    "config": COPIES,
+    "lostNodes": [7, 8, 9],
+    "restore": {"vaultCopies": True},
+}
 
 
 class Chart(ChartTest):
@@ -51,7 +62,8 @@ class Chart(ChartTest):
     def test_values_of_an_older_chart_get_the_safe_defaults(self) -> None:
         absent: Object = dict.fromkeys(["residency", "hooks", "service", "serviceAccount", "affinity", "grafana"])
         absent |= dict.fromkeys(["automation", "certManager", "clients", "backup", "restore", "lostNodes"])
-        absent |= dict.fromkeys(["replicas", "leaderSite", "console", "identity"])
+        absent |= dict.fromkeys(["replicas", "leaderSite", "console", "identity", "extraEnv", "podAnnotations"])
+        absent["storage"] = dict.fromkeys(["checkRetention", "retained"])
         objects = render(release(), **absent)
         self.assertEqual(pod(objects), pod(render()))
         self.assertIn("Job/chats-1-check", objects)
@@ -161,13 +173,13 @@ class Chart(ChartTest):
         self.assertIn("client_connections = 100", objects["ConfigMap/chats"]["data"]["node-1.toml"])
         self.assertEqual(check["volumes"][0]["projected"]["sources"][0]["configMap"]["name"], "chats-check")
         self.assertEqual((terms(check), check["volumes"][2]), (terms(node), node["volumes"][2]))
-        self.assertEqual(check["containers"][0]["env"], node["containers"][0]["env"])
+        self.assertEqual(check["containers"][0]["env"], node["containers"][0]["env"][:-1])
         self.assertEqual(check["containers"][0]["volumeMounts"], node["containers"][0]["volumeMounts"][:-1])
         self.assertEqual((node["serviceAccountName"], check.get("serviceAccountName")), ("chats", None))
         self.assertEqual(objects["ServiceAccount/chats"]["metadata"]["annotations"], {"role": "backup"})
         for name, label in [("StatefulSet/chats-1", "eunoe"), ("Job/chats-1-check", "eunoe-check")]:
             metadata = objects[name]["spec"]["template"]["metadata"]
-            self.assertEqual((metadata["labels"]["app.kubernetes.io/name"], metadata["annotations"]), (label, {"a": "b"}))
+            self.assertEqual((metadata["labels"]["app.kubernetes.io/name"], metadata["annotations"]["a"]), (label, "b"))
         self.assertNotIn("Job/chats-1-check", render(hooks={"checkConfig": False}))
 
     def test_every_pod_is_restricted_and_stays_in_the_nodes_regions(self) -> None:
@@ -316,3 +328,163 @@ class Chart(ChartTest):
         self.refuses(r"need a \[backup\] table", **ISSUED, backup=BACKUP["backup"])
         self.refuses("Never reuse an id", **ISSUED, lostNodes=[1])
         render(**BACKUP, automation={"operatorSecret": "own"})
+
+
+def retention(live: Object | None = None, **storage: Any) -> Any:
+    (variable,) = pod(render(live, storage={"checkRetention": True} | storage))["containers"][0]["env"]
+    return variable["value"]
+
+
+def storage_class(policy: str | None, is_default: bool = True, year: int = 2026) -> Object:
+    metadata = {
+        "annotations": {"storageclass.kubernetes.io/is-default-class": str(is_default).lower()},
+        "creationTimestamp": f"{year}-01-01T00:00:00Z",
+    }
+    return {"metadata": metadata} | ({"reclaimPolicy": policy} if policy else {})
+
+
+def classes(*items: Object) -> Object:
+    return {"StorageClass/": {"items": items}}
+
+
+def bound(*policies: str) -> Object:
+    """The claims and volumes of the first nodes."""
+    live: Object = {}
+    for number, policy in enumerate(policies, 1):
+        live[f"PersistentVolumeClaim/data-chats-{number}-0"] = {"spec": {"volumeName": f"v{number}"}}
+        live[f"PersistentVolume/v{number}"] = {"spec": {"persistentVolumeReclaimPolicy": policy}}
+    return live
+
+
+class Retention(ChartTest):
+    def test_a_new_volume_has_the_policy_of_its_class(self) -> None:
+        self.assertEqual(retention(classes({"metadata": {}}, storage_class("Retain"))), "retained")
+        self.assertEqual(retention(classes(storage_class(None), storage_class("Retain", False, 2027))), "deleted")
+        self.assertEqual(retention(classes(storage_class("Retain", False))), "unchecked")
+        defaults = [storage_class("Delete", year=2025), storage_class("Retain"), storage_class("Delete", year=2024)]
+        self.assertEqual(retention(classes(*defaults)), "retained")
+        named = classes(storage_class("Delete")) | {"StorageClass/kept": storage_class("Retain", False)}
+        self.assertEqual(retention(named, className="kept"), "retained")
+        self.assertEqual(retention(named, className="absent"), "unchecked")
+        pending = {f"PersistentVolumeClaim/data-chats-{n}-0": {"spec": {"storageClassName": "kept"}} for n in (1, 2, 3)}
+        self.assertEqual(retention(named | pending), "retained")
+
+    def test_a_bound_volume_has_its_own_policy(self) -> None:
+        deleting = classes(storage_class("Delete"))
+        self.assertEqual(retention(deleting | bound("Retain", "Retain", "Retain")), "retained")
+        self.assertEqual(retention(deleting | bound("Retain", "Retain")), "deleted")
+        self.assertEqual(retention(classes(storage_class("Retain")) | bound("Retain", "Recycle")), "deleted")
+        self.assertEqual(retention(bound("Retain", "Retain")), "unchecked")
+
+    def test_a_declaration_counts_only_if_the_check_has_no_answer(self) -> None:
+        self.assertEqual(retention(retained=True), "retained")
+        self.assertEqual(retention(retained=False), "deleted")
+        self.assertEqual(retention(bound("Delete"), retained=True), "deleted")
+        self.assertEqual(retention(classes(storage_class("Retain")), retained=False), "retained")
+        self.assertEqual(retention(bound("Delete"), retained=True, checkRetention=False), "retained")
+        self.refuses("retained", storage={"retained": "yes"})
+
+    def test_by_default_nothing_is_looked_up(self) -> None:
+        own = {"name": "A", "value": "b"}
+        variables = pod(render(bound("Delete"), extraEnv=[own]))["containers"][0]["env"]
+        self.assertEqual(variables, [own, {"name": RETENTION, "value": "unchecked"}])
+        self.refuses("Use storage.retained", extraEnv=[{"name": RETENTION, "value": "retained"}])
+
+    def test_the_notes_say_which_losses_are_final(self) -> None:
+        cases = [
+            (True, "", "Deleting the namespace is not final, because the volumes are retained."),
+            (False, "", "WARNING: deleting the namespace is final"),
+            (None, "", "WARNING: deleting the namespace may be final"),
+            (True, COPIES, "Deleting the namespace is not final, because the volumes are retained."),
+            (False, COPIES, "is not final if the bucket and the key server are outside it."),
+            (None, COPIES, "WARNING: the volumes' retention is unchecked"),
+        ]
+        for retained, config, sentence in cases:
+            notes = install_notes(storage={"retained": retained}, config=config)
+            self.assertIn(sentence, notes)
+            self.assertIn(f"Losing the volumes of most nodes is {'not ' if config else ''}final", notes)
+        checked = install_notes(bound("Delete"), storage={"checkRetention": True})
+        self.assertIn("WARNING: deleting the namespace is final", checked)
+
+    def test_only_the_setting_itself_promises_copies_of_the_vaults(self) -> None:
+        cases = {
+            '[limits]\r\n [ backup ] # s3\r\nsite = "a"\r\n\r\n vault_copies=true # on\r\n[backup.s3]': True,
+            "[backup]\n# vault_copies = true\n": False,
+            "[backup]\nvault_copies = false\n": False,
+            "[backup]\n[backup.s3]\nvault_copies = true\n": False,
+        }
+        for config, copies in cases.items():
+            self.assertEqual("most nodes is not final" in install_notes(config=config), copies, config)
+
+    def test_velero_skips_the_data(self) -> None:
+        def annotations(objects: Object, name: str = "StatefulSet/chats-1") -> Any:
+            return objects[name]["spec"]["template"]["metadata"]["annotations"]
+
+        self.assertEqual(annotations(render()), {VELERO: "data"})
+        self.assertEqual(annotations(render(podAnnotations={VELERO: "data"})), {VELERO: "data"})
+        own = {"a": "b", VELERO: "cache"}
+        objects = render(**ISSUED, **BACKUP, podAnnotations=own, restore={"from": [{"id": 9, "site": "de/muc/muc1"}]})
+        for name in ["StatefulSet/chats-2", "Job/chats-9-hand-over-1"]:
+            self.assertEqual(annotations(objects, name), {"a": "b", VELERO: "cache,data"})
+        self.assertEqual(annotations(objects, "Job/chats-finish"), own)
+
+
+class Recovery(ChartTest):
+    def test_retained_volumes_concern_only_the_jobs(self) -> None:
+        during = render(**RETAINED)
+        after = render(**RETAINED | {"restore": {}})
+        self.assertEqual(jobs_input(during), jobs_input(after) | {"retainedVolumes": True})
+        self.assertFalse({"retainedVolumes", "restoreVaultCopies"} & set(jobs_input(after)))
+        self.assertEqual(during["StatefulSet/chats-1"], after["StatefulSet/chats-1"])
+        self.assertEqual(during["ConfigMap/chats"]["data"], after["ConfigMap/chats"]["data"])
+        self.assertIn("The recovery is complete. Remove the value `restore`", install_notes(**RETAINED))
+
+    def test_what_retained_volumes_need(self) -> None:
+        self.refuses("retainedVolumes needs realm", **RETAINED | {"realm": ""})
+        self.refuses("certificates that the chart issues", restore=RETAINED["restore"])
+        self.refuses("needs automation", restore=RETAINED["restore"], automation={"enabled": False})
+        others: list[Object] = [{"vaultCopies": True}, {"from": [{"id": 6, "site": "de/muc/muc1"}]}]
+        for other in others:
+            self.refuses("excludes restore.from", **FROM_BUCKET | {"restore": RETAINED["restore"] | other})
+
+    def test_the_first_node_restores_from_the_copies(self) -> None:
+        restore = {"vaultCopies": True, "oldVaults": [{"id": 8, "file": "/old/8.toml"}], "data": "set"}
+        mount = {"name": "old", "mountPath": "/old"}
+        objects = render(**FROM_BUCKET | {"restore": restore}, extraVolumeMounts=[mount])
+        configure, restoring = pod(objects)["initContainers"]
+        self.assertEqual(configure["args"][-1], "--restore")
+        flags = "--unless-started --data=set --use-vault-copies --old-vault=8=/old/8.toml --lost=7 --lost=8 --lost=9"
+        self.assertEqual(restoring["args"], ["restore", *flags.split()])
+        self.assertIn(mount, restoring["volumeMounts"])
+        (other,) = pod(objects, "StatefulSet/chats-2")["initContainers"]
+        self.assertNotIn("--restore", other["args"])
+        for number, members in [(1, [1]), (2, [1, 2])]:
+            config = tomllib.loads(objects["ConfigMap/chats"]["data"][f"node-{number}.toml"])
+            self.assertEqual([member["node_id"] for member in config["members"]], members)
+        given = jobs_input(objects)
+        self.assertEqual((given["restoreVaultCopies"], given["restoreFrom"]), (True, []))
+        self.assertEqual([name for name in objects if "hand-over" in name], [])
+        self.assertIn("The restore is complete", install_notes(**FROM_BUCKET))
+
+    def test_a_restore_from_old_nodes_uses_no_copies(self) -> None:
+        objects = render(**FROM_BUCKET | {"restore": {"from": [{"id": 6, "site": "de/muc/muc1"}]}})
+        configure, restoring = pod(objects)["initContainers"]
+        self.assertNotIn("--restore", configure["args"])
+        self.assertNotIn("--use-vault-copies", restoring["args"])
+        self.assertNotIn("restoreVaultCopies", jobs_input(objects))
+
+    def test_what_the_copies_need(self) -> None:
+        def restoring(**more: Any) -> Object:
+            return FROM_BUCKET | {"restore": {"vaultCopies": True} | more}
+
+        vault = {"id": 7, "file": "/old/7.toml"}
+        self.refuses("vaultCopies needs realm", **FROM_BUCKET | {"realm": ""})
+        self.refuses("old nodes in lostNodes", **FROM_BUCKET | {"lostNodes": []})
+        self.refuses("Never reuse an id", **FROM_BUCKET | {"lostNodes": [1]})
+        self.refuses(r"need a \[backup\] table", **FROM_BUCKET | {"config": ""})
+        self.refuses("automation.operatorSecret", **FROM_BUCKET | {"nodes": nodes(1)})
+        self.refuses("spread needs replicas", **restoring(spread=True))
+        self.refuses("oldVaults needs restore.vaultCopies", **restoring(vaultCopies=False, oldVaults=[vault]))
+        self.refuses("id 7 is given twice", **restoring(oldVaults=[vault, vault]))
+        self.refuses("id 6 is not in lostNodes", **restoring(oldVaults=[vault | {"id": 6}]))
+        self.refuses("file", **restoring(oldVaults=[vault | {"file": "7.toml"}]))

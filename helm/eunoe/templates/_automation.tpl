@@ -8,6 +8,11 @@
 {{ if (first .Values.nodes).spkiSha256 }}true{{ end }}
 {{- end }}
 
+{{/* Whether the first node restores a backup. A recovery from retained volumes reads none. */}}
+{{- define "eunoe.restores" -}}
+{{ if or (.Values.restore).from (.Values.restore).vaultCopies }}true{{ end }}
+{{- end }}
+
 {{/* The Secret with which jobs act as an operator, or nothing. */}}
 {{- define "eunoe.operatorSecret" -}}
 {{- if not (include "eunoe.automated" .) }}
@@ -47,6 +52,8 @@ argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
 {{- $_ := set $release "lostNodes" (.Values.lostNodes | default list) }}
 {{- $_ := set $release "allowNoSpare" ($automation.allowNoSpare | default false) }}
 {{- $_ := set $release "restoreFrom" ((.Values.restore).from | default list) }}
+{{- if (.Values.restore).vaultCopies }}{{ $_ := set $release "restoreVaultCopies" true }}{{ end }}
+{{- if (.Values.restore).retainedVolumes }}{{ $_ := set $release "retainedVolumes" true }}{{ end }}
 {{- $_ := set $release "clients" (include "eunoe.clients" . | fromJsonArray) }}
 {{- $_ := set $release "operatorKeyGeneration" ($automation.operatorKeyGeneration | default 0) }}
 {{- with (.Values.certManager).trustBundle }}{{ $_ := set $release "trustBundle" . }}{{ end }}

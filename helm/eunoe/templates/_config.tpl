@@ -17,7 +17,7 @@ nodes of a restore list only themselves. `eunoe kubernetes configure` adds a rea
   {{- end }}
 {{- $old := (.Values.restore).from | default list }}
 {{- range $place, $node := concat .Values.nodes $old }}
-  {{- $isAlone := and $old (or (eq $place 0) (ge $place (len $.Values.nodes))) }}
+  {{- $isAlone := and (include "eunoe.restores" $) (or (eq $place 0) (ge $place (len $.Values.nodes))) }}
   node-{{ $node.id }}.toml: |
     node_id = {{ $node.id }}
     {{- with $.Values.realm }}

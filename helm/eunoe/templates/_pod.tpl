@@ -10,6 +10,15 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
 
+{{/* The same for a pod that mounts a node's volume, which Velero must skip: a copy of a vault would undo erasures. */}}
+{{- define "eunoe.dataPodMetadata" -}}
+{{- $key := "backup.velero.io/backup-volumes-excludes" }}
+{{- $annotations := deepCopy (.Values.podAnnotations | default dict) }}
+{{- $excluded := append (get $annotations $key | splitList ",") "data" | compact | uniq }}
+{{- $_ := set $annotations $key (join "," $excluded) }}
+{{- include "eunoe.podMetadata" (dict "Values" (dict "podLabels" .Values.podLabels "podAnnotations" $annotations)) }}
+{{- end }}
+
 {{/* Arguments: (list $ node). */}}
 {{- define "eunoe.pod" -}}
 {{- $values := (index . 0).Values -}}
@@ -45,21 +54,22 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end }}
 
-{{/* What every container that runs `eunoed` has. It ends with the list of mounts. */}}
+{{/* What every container that runs `eunoed` has. It ends with the list of mounts. Arguments: (list $ [variable]). */}}
 {{- define "eunoe.nodeContainer" -}}
-{{ include "eunoe.container" . }}
+{{- $root := index . 0 -}}
+{{ include "eunoe.container" $root }}
 terminationMessagePolicy: FallbackToLogsOnError
-{{- with .Values.extraEnv }}
+{{- with concat ($root.Values.extraEnv | default list) (rest .) }}
 env: {{- toYaml . | nindent 2 }}
 {{- end }}
 volumeMounts:
-  {{- if include "eunoe.automated" . }}
+  {{- if include "eunoe.automated" $root }}
   - {name: completed, mountPath: /etc/eunoe, readOnly: true}
   - {name: config, mountPath: /etc/eunoe-chart, readOnly: true}
   {{- else }}
   - {name: config, mountPath: /etc/eunoe, readOnly: true}
   {{- end }}
-  {{- with .Values.extraVolumeMounts }}
+  {{- with $root.Values.extraVolumeMounts }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
 {{- end }}

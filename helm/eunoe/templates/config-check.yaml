@@ -49,7 +49,7 @@ spec:
         - name: check-config
           args: [check-config, --config, /etc/eunoe/eunoed.toml]
           resources: {{- include "eunoe.jobResources" $ | nindent 12 }}
-          {{- include "eunoe.nodeContainer" $ | nindent 10 }}
+          {{- include "eunoe.nodeContainer" (list $) | nindent 10 }}
       volumes:
         {{- include "eunoe.volumes" (list $ . (printf "%s-check" $.Release.Name)) | nindent 8 }}
 {{- end }}

@@ -13,7 +13,7 @@ spec:
       labels: {{- include "eunoe.labels" $ | nindent 8 }}
         eunoe/node: {{ .id | quote }}
         eunoe/hand-over: "true"
-        {{- include "eunoe.podMetadata" $ | nindent 6 }}
+        {{- include "eunoe.dataPodMetadata" $ | nindent 6 }}
     spec:
       restartPolicy: OnFailure
       {{- with include "eunoe.serviceAccount" $ }}
@@ -33,7 +33,7 @@ spec:
           args: [release-share, --to, /etc/eunoe/to.toml]
           ports: [{name: peer, containerPort: 7401}]
           resources: {{- include "eunoe.jobResources" $ | nindent 12 }}
-          {{- include "eunoe.nodeContainer" $ | nindent 10 }}
+          {{- include "eunoe.nodeContainer" (list $) | nindent 10 }}
             - {name: data, mountPath: /var/lib/eunoe}
       volumes:
         - name: data

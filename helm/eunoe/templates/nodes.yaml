@@ -1,4 +1,5 @@
 {{- /* One StatefulSet per node: each has its own id, certificate, site and volume, and any can be removed. */}}
+{{- $retention := dict "name" "EUNOE_VOLUME_RETENTION" "value" (include "eunoe.retention" .) }}
 {{- range $place, $node := .Values.nodes }}
 {{- $restore := ternary ($.Values.restore | default dict) dict (eq $place 0) }}
 ---
@@ -25,7 +26,7 @@ spec:
         # A restart ensures that all nodes have completed one stage of replacing the authority before the next.
         eunoe/trust: {{ toJson $.Values.certManager | sha256sum | trunc 16 | quote }}
         {{- end }}
-        {{- include "eunoe.podMetadata" $ | nindent 6 }}
+        {{- include "eunoe.dataPodMetadata" $ | nindent 6 }}
     spec:
       {{- with include "eunoe.serviceAccount" $ }}
       serviceAccountName: {{ quote . }}
@@ -43,13 +44,14 @@ spec:
       {{- range $restore.from }}
         {{- $flags = append $flags (printf "--restore-from=%s" (include "eunoe.address" (list $ . 7401))) }}
       {{- end }}
+      {{- if $restore.vaultCopies }}{{ $flags = append $flags "--restore" }}{{ end }}
       initContainers:
         - {{ include "eunoe.configure" (list $ $flags) | indent 10 | trim }}
             - {name: data, mountPath: /var/lib/eunoe}
             {{- if include "eunoe.checksMachine" $ }}
             - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
             {{- end }}
-        {{- if $restore.from }}
+        {{- if and $restore (include "eunoe.restores" $) }}
         - name: restore
           args:
             - restore
@@ -66,11 +68,17 @@ spec:
             {{- if $restore.spread }}
             - --spread
             {{- end }}
+            {{- if $restore.vaultCopies }}
+            - --use-vault-copies
+            {{- end }}
+            {{- range $restore.oldVaults }}
+            - {{ printf "--old-vault=%v=%s" .id .file | quote }}
+            {{- end }}
             {{- range $.Values.lostNodes }}
             - --lost={{ . }}
             {{- end }}
           resources: {{- toYaml $.Values.resources | nindent 12 }}
-          {{- include "eunoe.nodeContainer" $ | nindent 10 }}
+          {{- include "eunoe.nodeContainer" (list $) | nindent 10 }}
             - {name: data, mountPath: /var/lib/eunoe}
         {{- end }}
       {{- end }}
@@ -96,7 +104,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           resources: {{- toYaml $.Values.resources | nindent 12 }}
-          {{- include "eunoe.nodeContainer" $ | nindent 10 }}
+          {{- include "eunoe.nodeContainer" (list $ $retention) | nindent 10 }}
             - {name: data, mountPath: /var/lib/eunoe}
       volumes:
         {{- include "eunoe.volumes" (list $ . $.Release.Name) | nindent 8 }}

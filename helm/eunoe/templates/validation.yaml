@@ -20,6 +20,11 @@
     {{- fail (printf "podLabels: the chart sets %s itself" $label) }}
   {{- end }}
 {{- end }}
+{{- range .Values.extraEnv }}
+  {{- if eq (toString .name) "EUNOE_VOLUME_RETENTION" }}
+    {{- fail "extraEnv: the chart sets EUNOE_VOLUME_RETENTION itself. Use storage.retained" }}
+  {{- end }}
+{{- end }}
 {{- $automated := include "eunoe.automated" . }}
 {{- $operator := include "eunoe.operatorSecret" . }}
 {{- $clients := include "eunoe.clients" . | fromJsonArray }}
@@ -31,10 +36,40 @@
 {{- else if not $automated }}
   {{- fail "automation.enabled=false needs your own certificates: give spkiSha256 for each node" }}
 {{- end }}
-{{- if and (or $old .Values.lostNodes (.Values.replicas).count (.Values.backup).schedule) (not $operator) }}
+{{- $restore := .Values.restore | default dict }}
+{{- $restores := include "eunoe.restores" . }}
+{{- if $restore.retainedVolumes }}
+  {{- if $restores }}
+    {{- fail "restore.retainedVolumes starts the old nodes again, so it excludes restore.from and restore.vaultCopies" }}
+  {{- end }}
+  {{- if $own }}
+    {{- fail "restore.retainedVolumes needs automation and certificates that the chart issues. With your own, create the nodes' Secrets again and install without it" }}
+  {{- end }}
+  {{- if not .Values.realm }}
+    {{- fail "restore.retainedVolumes needs realm, which is in the file node/node on each volume" }}
+  {{- end }}
+{{- end }}
+{{- if $restore.vaultCopies }}
+  {{- if not .Values.realm }}
+    {{- fail "restore.vaultCopies needs realm, which is in the file REALM of each backup set" }}
+  {{- end }}
+  {{- if not .Values.lostNodes }}{{ fail "restore.vaultCopies needs the ids of the old nodes in lostNodes" }}{{ end }}
+{{- else if $restore.oldVaults }}
+  {{- fail "restore.oldVaults needs restore.vaultCopies" }}
+{{- end }}
+{{- $vaults := list }}
+{{- range $restore.oldVaults }}
+  {{- $id := toString .id }}
+  {{- if has $id $vaults }}{{ fail (printf "restore.oldVaults: the id %s is given twice" $id) }}{{ end }}
+  {{- if not (has $id (toStrings $.Values.lostNodes)) }}
+    {{- fail (printf "restore.oldVaults: the id %s is not in lostNodes" $id) }}
+  {{- end }}
+  {{- $vaults = append $vaults $id }}
+{{- end }}
+{{- if and (or $restores .Values.lostNodes (.Values.replicas).count (.Values.backup).schedule) (not $operator) }}
   {{- fail "restore, lostNodes, replicas and backup.schedule need automation and, with your own certificates, automation.operatorSecret" }}
 {{- end }}
-{{- if and (or $old (.Values.backup).schedule) (not (regexMatch `(?m)^\s*\[\s*backup\b` (.Values.config | default ""))) }}
+{{- if and (or $restores (.Values.backup).schedule) (not (regexMatch `(?m)^\s*\[\s*backup\b` (.Values.config | default ""))) }}
   {{- fail "restore and backup.schedule need a [backup] table in config" }}
 {{- end }}
 {{- with .Values.leaderSite }}
@@ -51,7 +86,7 @@
 {{- if gt $replicas (len .Values.nodes) }}
   {{- fail (printf "replicas.count is %d, so nodes needs at least as many entries" $replicas) }}
 {{- end }}
-{{- if and $old (.Values.restore).spread (not $replicas) }}{{ fail "restore.spread needs replicas.count" }}{{ end }}
+{{- if and $restores $restore.spread (not $replicas) }}{{ fail "restore.spread needs replicas.count" }}{{ end }}
 {{- with .Values.console }}
   {{- if and .enabled (not .tenant) }}{{ fail "console.tenant is required" }}{{ end }}
   {{- if and .enabled (or .publicUrl (.oidc).issuer) (not (and .publicUrl (.oidc).issuer (.oidc).clientId)) }}
