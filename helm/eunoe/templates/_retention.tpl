@@ -1,6 +1,6 @@
 {{/* Which losses the cluster survives. */}}
 
-{{/* The reclaim policy of a storage class, or nothing if it is not found. Argument: its name, or "" for the default. */}}
+{{/* A storage class's reclaim policy, or nothing if it is not found. Argument: its name, or "" for the default. */}}
 {{- define "eunoe.classPolicy" -}}
 {{- $class := dict }}
 {{- if . }}
@@ -16,7 +16,7 @@
 {{- if $class }}{{ $class.reclaimPolicy | default "Delete" }}{{ end }}
 {{- end }}
 
-{{/* The reclaim policy that a node's volume has or will get, or nothing if it is unknown. Arguments: (list $ node). */}}
+{{/* The reclaim policy that a node's volume has or will get, if it is known. Arguments: (list $ node). */}}
 {{- define "eunoe.reclaimPolicy" -}}
 {{- $root := index . 0 }}
 {{- $name := printf "data-%s-0" (include "eunoe.node" .) }}
