@@ -33,7 +33,7 @@ read -ra places <<< "$K8S_NODES"
 net=10.99.0 pods=10.244 services=10.96.0
 control=$net.1
 pause=localhost/pause:1
-volumes_per_node=16
+volumes_per_node=20
 controllers=(cpu cpuacct cpuset memory devices freezer blkio pids systemd)
 
 await() { # SECONDS WHAT COMMAND...
@@ -183,7 +183,7 @@ up() {
     echo "Kubernetes with ${#places[@]} nodes started in $SECONDS s"
 }
 
-# Directories as local volumes. Their capacity is not enforced, and a released volume is never bound again.
+# Directories as local volumes. Their capacity is not enforced, and no new claim gets a released volume.
 volumes() {
     local i n
     cat <<END
@@ -191,6 +191,7 @@ apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata: {name: local, annotations: {storageclass.kubernetes.io/is-default-class: "true"}}
 provisioner: kubernetes.io/no-provisioner
+reclaimPolicy: Retain
 volumeBindingMode: WaitForFirstConsumer
 END
     for i in $(seq "${#places[@]}"); do

@@ -52,7 +52,9 @@ install_tools() {
     # Argo CD renders with Helm 3.
     conda_tool helm 3.19.0 kubernetes-helm
     python_tool python3 1.17.1.0 cloudcoil.models.cert-manager
-    step_tools=(EUNOE_HELM_3="$prefix/bin" EUNOE_CERT_MANAGER_MODELS="$venv/bin/python3")
+    # The cluster's network has no route to a registry, so the steps must find OpenBao in the cache.
+    scripts/tools/openbao.sh version >/dev/null
+    step_tools=(EUNOE_HELM_3="$prefix/bin" EUNOE_CERT_MANAGER_MODELS="$venv/bin/python3" EUNOE_CACHE="$EUNOE_CACHE")
 }
 
 # The equivalent of the Dockerfile's stage `runtime`.

@@ -18,6 +18,7 @@ from steps import (
     cert_manager,
     certificates,
     console,
+    disaster,
     disruptions,
     installation,
     membership,
@@ -73,6 +74,8 @@ STEPS = [
     Step("restore", backup.restore, planned=False),
     Step("second-backup", backup.back_up),
     Step("restore-spread", backup.restore_spread, planned=False),
+    Step("namespace-retained", disaster.recover_from_volumes, "retained", installs=True),
+    Step("namespace-bucket", disaster.restore_from_bucket, "bucket", installs=True),
     Step("replicas-install", replicas.install, "replicas", installs=True),
     Step("replicas-grow", replicas.grow, "replicas"),
     Step("replicas-change-image", upgrades.change_image, "replicas"),
@@ -120,7 +123,8 @@ def run_step(step, release):
     print(f"{time.strftime('%H:%M:%S')} {step.name}")
     load, started, problem = Load(release), time.monotonic(), None
     try:
-        run_under_load(step, release, load)
+        with release.servers:
+            run_under_load(step, release, load)
     except Failure as failure:
         problem = str(failure)
     except Exception:

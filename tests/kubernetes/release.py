@@ -61,6 +61,8 @@ class Release:
         self.work = work
         self.chart = CHART
         self.namespace = Namespace(namespace)
+        # The programs that a step starts for the nodes. They run until its writes have been checked.
+        self.servers = contextlib.ExitStack()
         self.directory = work / "releases" / namespace
         self.state_file = self.directory / "state.json"
         self.state = json.loads(self.state_file.read_text()) if self.state_file.exists() else {}

@@ -1,6 +1,7 @@
 """Direct access to the nodes' volumes, which are directories on this host."""
 
 import contextlib
+import shutil
 from pathlib import Path
 
 from release import claim_name, pod_name
@@ -9,6 +10,14 @@ from release import claim_name, pod_name
 def volume_of(release, node_id):
     claim = release.namespace.get("persistentvolumeclaim", claim_name(node_id))
     return release.namespace.get("persistentvolume", claim["spec"]["volumeName"])
+
+
+def wipe(directory: Path) -> None:
+    for entry in directory.iterdir():
+        if entry.is_dir():
+            shutil.rmtree(entry)
+        else:
+            entry.unlink()
 
 
 @contextlib.contextmanager

@@ -4,7 +4,7 @@ import os
 import shutil
 
 from commands import check, eventually
-from release import NAME
+from release import NAME, Release
 from volumes import killed
 
 from steps.membership import check_removed
@@ -54,13 +54,13 @@ def read(release, conversation):
     return [(message["state"], message.get("text")) for message in messages]
 
 
+def data_sets(release: Release) -> set[str]:
+    sets = release.operator("backups")["sets"]
+    return {entry["name"] for entry in sets if entry["kind"] == "data" and entry["complete"]}
+
+
 def back_up(release):
     """Takes a backup, and then erases a person who is in it."""
-
-    def data_sets():
-        sets = release.operator("backups")["sets"]
-        return {entry["name"] for entry in sets if entry["kind"] == "data" and entry["complete"]}
-
     if "backup" not in release.values():
         release.upgrade(with_backups(release))
     schedule = release.namespace.get("cronjob", f"{NAME}-backup")["spec"]["schedule"]
@@ -69,9 +69,9 @@ def back_up(release):
     conversation = release.client("conversation", "create", "--visitor", person)[0]["id"]
     release.client("append", "--id", conversation, "--from=visitor", "--text=Bitte vergessen")
 
-    before, covered = data_sets(), len(release.state["acknowledged"])
+    before, covered = data_sets(release), len(release.state["acknowledged"])
     release.run_cronjob(f"{NAME}-backup")
-    check(data_sets() - before, "the job created no data backup set")
+    check(data_sets(release) - before, "the job created no data backup set")
 
     check(read(release, conversation) == [("OK", "Bitte vergessen")], "the person's message is unreadable")
     release.client("subject", "erase", person, "--urgent", "--wait=destroyed", "--timeout=240")

@@ -1,11 +1,9 @@
 """Losing a volume and growing the volumes."""
 
-import shutil
-
 from commands import check, eventually
 from namespace import name_of
 from release import claim_name
-from volumes import killed, volume_of
+from volumes import killed, volume_of, wipe
 
 from steps.membership import check_claims_kept, check_removed
 from steps.refusals import check_refused
@@ -15,11 +13,7 @@ def lose_volume(release):
     values = release.values()
     lost = values["nodes"].pop()["id"]
     with killed(release, [lost]) as (directory,):
-        for entry in directory.iterdir():
-            if entry.is_dir():
-                shutil.rmtree(entry)
-            else:
-                entry.unlink()
+        wipe(directory)
     release.await_refusal_to_start(lost, "eunoed", "data directory is empty")
     values["nodes"] += release.new_nodes(1)
     values["lostNodes"] = [*values.get("lostNodes", []), lost]
