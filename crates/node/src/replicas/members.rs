@@ -85,6 +85,10 @@ async fn advance(groups: &Arc<Groups>, replica: &GroupHandle) -> Result<bool, Fa
     };
     let status = replica.status();
     let members = &status.leadership.members;
+    // Raft may elect a node that has left the group and returned as a learner, and lets it lead indefinitely.
+    if status.leadership.is_leader && members.learners().any(|node| node == own) {
+        return Ok(transfer_leadership(replica, &[]).await.is_some());
+    }
     // A leader that has completed its own removal is about to step down.
     let leads = status.leadership.is_leader && members.is_voter(own);
     if !leads || members.is_changing() || members.index > Some(committed.index) {
