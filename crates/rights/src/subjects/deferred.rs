@@ -14,7 +14,7 @@ use eunoe_core::data::HeadOf;
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::record::Job;
 use eunoe_proto::rights::{DeferredErasure, ListDeferredErasuresRequest, ListDeferredErasuresResponse};
-use eunoe_types::{ConversationId, ErasureId, Fault, Kid, TenantId};
+use eunoe_types::{ConversationId, ErasureId, Fault, Kid, TenantId, TimeMs};
 
 use super::RightsService;
 use super::erasing::Order;
@@ -104,7 +104,10 @@ impl RightsService {
         }
         let request = &order.request;
         let erasure = Command::RequestErasure(request.clone()).encode();
-        let now = self.context.groups.clock().date_or_own();
+        let mut now = self.context.groups.clock().date_or_own();
+        if people.is_empty() && removes {
+            now = now.max(self.last_message_time(target).await?);
+        }
         let job = |kid| {
             self.job_write(tenant, kid, |job| {
                 // Nothing is removed ahead of an erasure that must stay cancellable for a while.
@@ -135,6 +138,24 @@ impl RightsService {
         }
         self.commit(&family, false).await?;
         Ok(Some(family))
+    }
+
+    /// Returns the time of a conversation's last message, or 0 if that is unknown. Another node's clock has dated it,
+    /// and if that is ahead, the message must not count as newer than a request that follows it.
+    async fn last_message_time(&self, conversation: Kid) -> ApiResult<TimeMs> {
+        let id = ConversationId(conversation.0);
+        match self
+            .context
+            .groups
+            .of(&id)
+            .ask(HeadOf(id))
+            .await
+            .map_err(ApiError::from)
+        {
+            Ok(head) => Ok(head.map_or(TimeMs(0), |head| head.last_time)),
+            Err(error) if error.fault.is_some() => Err(error),
+            Err(_) => Ok(TimeMs(0)),
+        }
     }
 
     /// Starts a job's erasure, and returns whether neither a hold nor the need for a decision prevents it.

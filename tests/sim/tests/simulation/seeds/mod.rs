@@ -195,6 +195,24 @@ fn guarantees_hold_while_groups_move() {
 }
 
 #[test]
+fn regression_seeds_with_remote_groups_pass() {
+    for (seed, options, bug) in [
+        (8, with_moves(), "a learner led its group, so a move never ended"),
+        (
+            1_002,
+            Options::default(),
+            "a message from a fast clock made a deferred erasure wait for a decision",
+        ),
+    ] {
+        let remote = Options {
+            remote: true,
+            ..options
+        };
+        assert_eq!(violations(seed, remote), Vec::<String>::new(), "{bug}");
+    }
+}
+
+#[test]
 fn every_served_read_has_an_entry_or_lies_in_a_gap() {
     let options = Options {
         accesses: true,
