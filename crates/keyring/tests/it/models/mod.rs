@@ -1,11 +1,12 @@
 //! Models of the erasure protocol that use none of its code: every interleaving of an epoch switch, histories
-//! with unresponsive holders, shares of absent holders, and the key-wrapping graph. Each finds no violation
+//! with unresponsive holders, shares of absent holders, vault copies and the key-wrapping graph. Each finds no violation
 //! with all rules enabled, and finds one as soon as any rule is disabled.
 
 mod absent;
 mod epoch;
 mod graph;
 mod prefix;
+mod vault_copies;
 
 /// A seeded random number generator (xorshift64*).
 pub(crate) struct Choices(u64);
