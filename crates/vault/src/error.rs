@@ -129,6 +129,12 @@ pub enum VaultError {
     /// A key still exists after it was deleted.
     #[error("the key of slot {}.{} still exists after its deletion", .0.epoch, .0.attempt)]
     Undeleted(Slot),
+    /// The node with this id has taken the vault's shares from a backup.
+    #[error(
+        "the vault was declared lost, and node {0} has claimed it to restore the realm: the vault's own node \
+         must not run again"
+    )]
+    Claimed(u64),
     /// The vault's cipher or source of randomness failed.
     #[error(transparent)]
     Seal(#[from] eunoe_crypto::SealError),

@@ -24,3 +24,4 @@ pub use file::{FileVault, FileVaultOptions};
 pub use pkcs11::{Pkcs11Options, Pkcs11Vault};
 pub use transit::{TransitAddress, TransitAddressError, TransitOptions, TransitVault};
 pub use vault::{Destroyed, ErasableVault, SECRET_BYTES_MAX, SLOTS, Slot};
+pub use wrapped::{Claimant, ClaimedVault, Emptied, LostVault};

@@ -92,6 +92,14 @@ pub trait ErasableVault: Send + Sync {
         Ok(Vec::new())
     }
 
+    /// A copy of `slot` for a backup, which [`crate::LostVault`] opens. `None` if the slot holds nothing.
+    ///
+    /// Only a vault whose [`Self::destroy`] also ends every copy may return one. A copy of a `file` vault would undo
+    /// erasures.
+    fn copy(&self, _slot: Slot) -> Result<Option<Vec<u8>>, VaultError> {
+        Ok(None)
+    }
+
     /// Reports the time that a majority of the nodes' clocks have reached. After the first call, this node's
     /// clock alone cannot end a pending destruction.
     fn time_passed(&self, _time: TimeMs) {}

@@ -13,7 +13,7 @@ use eunoe_crypto::{Entropy, SecretBytes};
 
 use self::connection::{Connection, SharedFacts};
 use self::worker::Worker;
-use crate::wrapped::{KeyBackend, KeyName, Retention, WrappedVault};
+use crate::wrapped::{KeyBackend, KeyName, LostVault, Retention, WrappedVault};
 use crate::{Destroyed, ErasableVault, Slot, VaultClass, VaultDescriptor, VaultError};
 
 const KIND: &str = "pkcs11";
@@ -55,6 +55,13 @@ impl Pkcs11Vault {
         let (keys, facts) = connect(options)?;
         let vault = WrappedVault::open(path, KIND, keys, Retention::none(), entropy)?;
         Ok(Self { vault, facts })
+    }
+
+    /// Opens the copy of a lost node's vault. Returns `None` if it is of another kind. It counts as the process's one
+    /// vault of that library until it is dropped.
+    pub fn open_copy(copy: &[u8], options: Pkcs11Options) -> Result<Option<LostVault>, VaultError> {
+        let connect = || connect(options).map(|(keys, _)| keys);
+        LostVault::open(copy, KIND, connect, Retention::none())
     }
 }
 
@@ -103,6 +110,10 @@ impl ErasableVault for Pkcs11Vault {
 
     fn destroy(&self, slot: Slot) -> Result<Destroyed, VaultError> {
         self.vault.destroy(slot)
+    }
+
+    fn copy(&self, slot: Slot) -> Result<Option<Vec<u8>>, VaultError> {
+        self.vault.copy(slot)
     }
 
     fn list(&self) -> Result<Vec<Slot>, VaultError> {

@@ -100,6 +100,16 @@ impl ServerKeys {
         Ok(names.contains(&text(self.node, name)))
     }
 
+    fn list_current(&self, vault: &[u8; 16]) -> Result<Vec<KeyName>, VaultError> {
+        let names = self.engine.current_names(&prefix(self.node, vault))?;
+        Ok(self.of_vault(vault, &names))
+    }
+
+    fn of_vault(&self, vault: &[u8; 16], names: &[String]) -> Vec<KeyName> {
+        let parsed = names.iter().filter_map(|text| name(self.node, vault, text));
+        parsed.collect()
+    }
+
     fn deleted(&self) -> MutexGuard<'_, VecDeque<KeyName>> {
         self.deleted.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -189,17 +199,19 @@ impl KeyBackend for ServerKeys {
     }
 
     fn list(&self, vault: &[u8; 16]) -> Result<Vec<KeyName>, VaultError> {
-        let ours = |names: Vec<String>| -> Vec<KeyName> {
-            names
-                .iter()
-                .filter_map(|text| name(self.node, vault, text))
-                .collect()
-        };
-        let listed = ours(self.engine.names()?);
-        if !listed.iter().any(|key| self.deleted().contains(key)) {
-            return Ok(listed);
+        let listed = self.of_vault(vault, &self.engine.names()?);
+        match listed.iter().any(|key| self.deleted().contains(key)) {
+            true => self.list_current(vault),
+            false => Ok(listed),
         }
-        Ok(ours(self.engine.current_names(&prefix(self.node, vault))?))
+    }
+
+    fn list_since(&self, name: &KeyName) -> Result<Vec<KeyName>, VaultError> {
+        let listed = self.list(&name.vault)?;
+        match listed.contains(name) {
+            true => Ok(listed),
+            false => self.list_current(&name.vault),
+        }
     }
 
     fn is_volatile(&self) -> bool {

@@ -17,7 +17,7 @@ use eunoe_types::TimeMs;
 pub use self::address::{TransitAddress, TransitAddressError};
 use self::client::Client;
 use self::keys::ServerKeys;
-use crate::wrapped::{Retention, WrappedVault};
+use crate::wrapped::{LostVault, Retention, WrappedVault};
 use crate::{Destroyed, ErasableVault, Slot, VaultClass, VaultDescriptor, VaultError};
 
 const KIND: &str = "transit";
@@ -78,6 +78,15 @@ impl TransitVault {
             retention_days: options.retention_days,
         })
     }
+
+    /// Opens the copy of a lost node's vault. Returns `None` if it is of another kind.
+    pub fn open_copy(
+        copy: &[u8],
+        options: &TransitOptions,
+        now: Box<dyn Fn() -> TimeMs + Send + Sync>,
+    ) -> Result<Option<LostVault>, VaultError> {
+        LostVault::open(copy, KIND, || connect(options), retention(options, now))
+    }
 }
 
 fn connect(options: &TransitOptions) -> Result<ServerKeys, VaultError> {
@@ -124,6 +133,10 @@ impl ErasableVault for TransitVault {
 
     fn destroy(&self, slot: Slot) -> Result<Destroyed, VaultError> {
         self.vault.destroy(slot)
+    }
+
+    fn copy(&self, slot: Slot) -> Result<Option<Vec<u8>>, VaultError> {
+        self.vault.copy(slot)
     }
 
     fn list(&self) -> Result<Vec<Slot>, VaultError> {

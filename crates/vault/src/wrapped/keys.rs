@@ -50,6 +50,11 @@ pub(crate) trait KeyBackend: Send + Sync {
     /// The keys of `vault` that exist.
     fn list(&self, vault: &[u8; 16]) -> Result<Vec<KeyName>, VaultError>;
 
+    /// Like [`Self::list`] for the vault of `name`, and not older than the creation of that key.
+    fn list_since(&self, name: &KeyName) -> Result<Vec<KeyName>, VaultError> {
+        self.list(&name.vault)
+    }
+
     /// Whether the backend reports that it keeps keys only in memory, so that a deleted key has no copies.
     fn is_volatile(&self) -> bool {
         false

@@ -5,7 +5,9 @@
 //! The backend never sees the secret, and copies of the file are useless without the backend.
 
 mod catalog;
+mod claim;
 mod keys;
+mod lost;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,7 +19,10 @@ use eunoe_types::TimeMs;
 
 use self::catalog::State;
 pub(crate) use self::catalog::{Catalog, CatalogFile, PENDING_MAX};
+pub use self::claim::Claimant;
+use self::claim::unclaimed;
 pub(crate) use self::keys::{KeyBackend, KeyName};
+pub use self::lost::{ClaimedVault, Emptied, LostVault};
 use crate::vault::check_secret;
 use crate::{Destroyed, SLOTS, Slot, VaultError};
 
@@ -157,7 +162,7 @@ impl<K: KeyBackend> WrappedVault<K> {
         let mut catalog = self.read(&inner)?;
         match catalog.get(slot) {
             Some(State::Held { .. }) => {
-                let held = self.decrypt_slot(&catalog, slot)?;
+                let held = decrypt_slot(&self.keys, &catalog, slot)?;
                 return if held.matches(secret) {
                     inner.file.sync()
                 } else {
@@ -179,8 +184,10 @@ impl<K: KeyBackend> WrappedVault<K> {
             serial: serial(inner.entropy.as_mut())?,
         };
         let state = self.encrypt_slot(&name, secret, inner.entropy.as_mut())?;
+        // A restore deletes the keys that it lists after its claim, which need not include this one.
+        unclaimed(self.keys.list_since(&name)?)?;
         catalog.set(slot, Some(state));
-        match self.decrypt_slot(&catalog, slot) {
+        match decrypt_slot(&self.keys, &catalog, slot) {
             Ok(stored) if stored.matches(secret) => {}
             Ok(_) => return Err(VaultError::ReadBack),
             // A replicated backend may not have the new key everywhere yet.
@@ -197,7 +204,7 @@ impl<K: KeyBackend> WrappedVault<K> {
     /// See [`crate::ErasableVault::get`].
     pub(crate) fn get(&self, slot: Slot) -> Result<SecretBytes, VaultError> {
         let inner = self.lock();
-        self.decrypt_slot(&self.read(&inner)?, slot)
+        decrypt_slot(&self.keys, &self.read(&inner)?, slot)
     }
 
     /// See [`crate::ErasableVault::destroy`].
@@ -237,7 +244,11 @@ impl<K: KeyBackend> WrappedVault<K> {
         let inner = self.lock();
         let catalog = self.read(&inner)?;
         let mut slots: Vec<Slot> = catalog.slots.iter().map(|(slot, _)| *slot).collect();
-        slots.extend(self.keys.list(&catalog.id)?.iter().map(|name| name.slot));
+        slots.extend(
+            unclaimed(self.keys.list(&catalog.id)?)?
+                .iter()
+                .map(|name| name.slot),
+        );
         slots.sort_unstable();
         slots.dedup();
         Ok(slots)
@@ -247,13 +258,22 @@ impl<K: KeyBackend> WrappedVault<K> {
     pub(crate) fn pending(&self) -> Result<Vec<Slot>, VaultError> {
         let inner = self.lock();
         let catalog = self.read(&inner)?;
-        let keys = self.keys.list(&catalog.id)?;
+        let keys = unclaimed(self.keys.list(&catalog.id)?)?;
         // A key that reappeared must be deleted again.
         let is_pending = |(slot, state): &&(Slot, State)| {
             matches!(state, State::Pending { .. }) && !keys.iter().any(|name| name.slot == *slot)
         };
         let pending = catalog.slots.iter().filter(is_pending);
         Ok(pending.map(|(slot, _)| *slot).collect())
+    }
+
+    /// See [`crate::ErasableVault::copy`].
+    pub(crate) fn copy(&self, slot: Slot) -> Result<Option<Vec<u8>>, VaultError> {
+        let mut catalog = self.read(&self.lock())?;
+        catalog
+            .slots
+            .retain(|(held, state)| *held == slot && matches!(state, State::Held { .. }));
+        Ok((!catalog.slots.is_empty()).then(|| catalog.encode()))
     }
 
     /// See [`crate::ErasableVault::time_passed`].
@@ -291,33 +311,11 @@ impl<K: KeyBackend> WrappedVault<K> {
         })
     }
 
-    fn decrypt_slot(&self, catalog: &Catalog, slot: Slot) -> Result<SecretBytes, VaultError> {
-        let (serial, wrapped, sealed) = match catalog.get(slot) {
-            Some(State::Held {
-                serial,
-                wrapped,
-                sealed,
-            }) => (*serial, wrapped, sealed),
-            Some(State::Pending { .. }) => return Err(VaultError::Dead(slot)),
-            None => return Err(VaultError::NotFound(slot)),
-        };
-        let name = KeyName {
-            vault: catalog.id,
-            slot,
-            serial,
-        };
-        let unwrapped = self.keys.unwrap(&name, wrapped)?;
-        unwrapped
-            .and_then(|key| sealing_key(&key))
-            .and_then(|key| key.open(&name.context(SEAL_DOMAIN), sealed).ok())
-            .ok_or(VaultError::Dead(slot))
-    }
-
     /// Deletes every key of `slot` and verifies the deletion. Returns whether the slot had a key, or should
     /// have had one.
     fn delete_all(&self, catalog: &Catalog, slot: Slot) -> Result<bool, VaultError> {
         let of_slot = || -> Result<Vec<KeyName>, VaultError> {
-            let mut names = self.keys.list(&catalog.id)?;
+            let mut names = unclaimed(self.keys.list(&catalog.id)?)?;
             names.retain(|name| name.slot == slot);
             Ok(names)
         };
@@ -348,6 +346,28 @@ impl<K: KeyBackend> WrappedVault<K> {
         self.counter.store(catalog.counter, Ordering::Relaxed);
         Ok(())
     }
+}
+
+fn decrypt_slot(keys: &dyn KeyBackend, catalog: &Catalog, slot: Slot) -> Result<SecretBytes, VaultError> {
+    let (serial, wrapped, sealed) = match catalog.get(slot) {
+        Some(State::Held {
+            serial,
+            wrapped,
+            sealed,
+        }) => (*serial, wrapped, sealed),
+        Some(State::Pending { .. }) => return Err(VaultError::Dead(slot)),
+        None => return Err(VaultError::NotFound(slot)),
+    };
+    let name = KeyName {
+        vault: catalog.id,
+        slot,
+        serial,
+    };
+    let unwrapped = keys.unwrap(&name, wrapped)?;
+    unwrapped
+        .and_then(|key| sealing_key(&key))
+        .and_then(|key| key.open(&name.context(SEAL_DOMAIN), sealed).ok())
+        .ok_or(VaultError::Dead(slot))
 }
 
 fn next(counter: u64) -> Result<u64, VaultError> {

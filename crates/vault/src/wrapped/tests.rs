@@ -22,6 +22,8 @@ struct BackendState {
     left: Option<u32>,
     /// Reports successful deletions without deleting.
     ignores_deletes: bool,
+    /// A key that another client creates just before the next one.
+    appears_at_wrap: Option<KeyName>,
 }
 
 fn key(name: &KeyName) -> (u64, u32, u64) {
@@ -49,7 +51,11 @@ impl MemKeys {
 impl KeyBackend for MemKeys {
     fn wrap(&self, name: &KeyName, secret: &SecretBytes) -> Result<Vec<u8>, VaultError> {
         let entry = (*name, secret.expose().to_vec());
-        let replaced = self.count_call()?.keys.insert(key(name), entry);
+        let mut backend = self.count_call()?;
+        if let Some(other) = backend.appears_at_wrap.take() {
+            backend.keys.insert(key(&other), (other, Vec::new()));
+        }
+        let replaced = backend.keys.insert(key(name), entry);
         assert!(replaced.is_none(), "a key is used twice");
         Ok(b"wrapped".to_vec())
     }
@@ -381,4 +387,112 @@ fn another_slots_secret_is_not_returned() {
     let vault = world.open("mem").expect("opens");
     assert!(vault.get(SLOT).expect("held").matches(&secret()));
     assert!(matches!(vault.get(other), Err(VaultError::Dead(_))));
+}
+
+const RESTORER: Claimant = Claimant {
+    node: 4,
+    spki_sha256: [4; 32],
+};
+const LATER: Slot = Slot { epoch: 4, attempt: 2 };
+
+impl World {
+    /// A vault with a secret in [`SLOT`], and the copy of that.
+    fn with_copy(&self) -> (WrappedVault<MemKeys>, LostVault) {
+        let vault = self.create();
+        vault.put(SLOT, &secret()).unwrap();
+        let copy = vault.copy(SLOT).unwrap().unwrap();
+        let lost = LostVault::open(&copy, "mem", || Ok(self.keys.clone()), self.retention());
+        (vault, lost.unwrap().unwrap())
+    }
+}
+
+#[test]
+fn a_copy_opens_only_until_its_slot_is_destroyed() {
+    let (_vault, lost) = World::new(0).with_copy();
+    assert!(
+        lost.claim(RESTORER, &[])
+            .unwrap()
+            .get(SLOT)
+            .unwrap()
+            .matches(&secret())
+    );
+
+    let world = World::new(30);
+    let (vault, lost) = world.with_copy();
+    vault.destroy(SLOT).unwrap();
+    assert_eq!(vault.copy(SLOT).unwrap(), None);
+    assert_eq!(lost.slots().unwrap(), []);
+    let read = lost.claim(RESTORER, &[]).unwrap().get(SLOT);
+    assert!(matches!(read, Err(VaultError::Dead(SLOT))));
+}
+
+#[test]
+fn a_claimed_vault_stores_destroys_and_lists_nothing() {
+    let world = World::new(0);
+    let (vault, lost) = world.with_copy();
+    lost.claim(RESTORER, &[]).unwrap();
+    for error in [
+        vault.put(LATER, &secret()).unwrap_err(),
+        vault.destroy(SLOT).unwrap_err(),
+        vault.list().unwrap_err(),
+    ] {
+        assert!(
+            matches!(error, VaultError::Claimed(4)) && !error.is_transient(),
+            "{error}"
+        );
+    }
+    assert_eq!(lost.slots().unwrap(), [SLOT]);
+}
+
+#[test]
+fn a_second_restore_must_declare_the_first_one_lost() {
+    let (_vault, lost) = World::new(0).with_copy();
+    lost.claim(RESTORER, &[]).unwrap();
+    let same_id = Claimant {
+        spki_sha256: [5; 32],
+        ..RESTORER
+    };
+    let other = Claimant { node: 7, ..same_id };
+    assert!(matches!(lost.claim(same_id, &[4]), Err(VaultError::Claimed(4))));
+    assert!(matches!(lost.claim(other, &[]), Err(VaultError::Claimed(4))));
+    lost.claim(RESTORER, &[]).unwrap();
+    lost.claim(other, &[4]).unwrap();
+    assert!(matches!(lost.claim(RESTORER, &[]), Err(VaultError::Claimed(7))));
+}
+
+#[test]
+fn emptying_needs_the_claim_and_includes_keys_that_the_copy_lacks() {
+    let until = TimeMs(1030 * DAY);
+    for (retention, destroyed) in [
+        (Some(0), Some(Destroyed::Now)),
+        (Some(30), Some(Destroyed::Pending { until })),
+        (None, None),
+    ] {
+        let mut world = World::new(0);
+        world.retention = retention.map(|days| Duration::from_millis(days * DAY));
+        let (vault, lost) = world.with_copy();
+        vault.put(LATER, &secret()).unwrap();
+        assert_eq!(lost.empty(RESTORER).unwrap(), None);
+        lost.claim(RESTORER, &[]).unwrap();
+
+        world.keys.lock().ignores_deletes = true;
+        assert!(matches!(lost.empty(RESTORER), Err(VaultError::Undeleted(SLOT))));
+        world.keys.lock().ignores_deletes = false;
+        let emptied = lost.empty(RESTORER).unwrap().unwrap();
+        assert_eq!(
+            (emptied.deleted, emptied.destroyed),
+            (vec![SLOT, LATER], destroyed)
+        );
+        assert_eq!(lost.slots().unwrap(), []);
+        assert!(matches!(vault.list(), Err(VaultError::Claimed(4))));
+    }
+}
+
+#[test]
+fn a_claim_during_a_put_keeps_the_share_out_of_the_catalog() {
+    let world = World::new(0);
+    let (vault, _) = world.with_copy();
+    world.keys.lock().appears_at_wrap = Some(RESTORER.key(vault.identity().0));
+    assert!(matches!(vault.put(LATER, &secret()), Err(VaultError::Claimed(4))));
+    assert_eq!(vault.copy(LATER).unwrap(), None);
 }
