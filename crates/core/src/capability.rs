@@ -178,6 +178,8 @@ capabilities! {
         FormerReferences,
         /// A job can be stored while its tenant is fenced.
         JobsUnderFence,
+        /// The control group stores copies of vaults whose keys are in a key server or a token.
+        VaultCopies,
     }
 }
 

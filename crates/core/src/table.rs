@@ -253,6 +253,8 @@ pub(crate) const AUDIT_HEAD: u8 = 0xaa;
 
 /// Control group: where operators want the leaders.
 pub(crate) const LEADER_CHOICE: u8 = 0xab;
+/// Control group: the last copy of each node's vault.
+pub(crate) const VAULT_COPY: u8 = 0xac;
 
 /// Builds a key of `table` from its parts.
 pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {

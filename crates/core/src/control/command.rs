@@ -4,6 +4,7 @@ use eunoe_types::{DecodeError, Encoder, ErasureId, NodeId, Realm, TimeMs, limits
 
 use super::audit::command::AuditCommand;
 use super::backup::sets::{RecordBackup, StartIncarnation};
+use super::backup::vault_copies::ReportVaultCopy;
 use super::custody::attestation::{
     AttestDestroyed, LeaseExpired, RegisterKeys, VaultRolledBack, VerifyEpoch,
 };
@@ -134,6 +135,8 @@ pub enum Command<'a> {
     RecordBackup(RecordBackup),
     /// A node reports whether its configuration has a backup destination. If it has, backups are enabled.
     ReportDestination(NodeId, bool),
+    /// A node offers a copy of its vault for the backups, or declines to.
+    ReportVaultCopy(ReportVaultCopy),
     /// Disables backups, provided that no admitted node has a destination.
     DisableBackups,
     /// Starts a new incarnation from restored data, before any Raft log exists.
@@ -242,6 +245,7 @@ variants! {
         91 => DisableBackups,
         92 => AttestPurgedInRound(round, attestation),
         93 => StartPurgeRound(node),
+        94 => ReportVaultCopy(report),
         100 => Rights(command),
         110 => Revocation(command),
         115 => Removal(command),

@@ -2,7 +2,7 @@
 
 use eunoe_types::{Fault, LogPosition};
 
-use super::backup::apply::{rule, sets};
+use super::backup::apply::{rule, sets, vault_copies};
 use super::command::Command;
 use super::custody::apply::grant::grant;
 use super::custody::apply::{holder, node_keys, rotation, seal, share_keys};
@@ -63,6 +63,7 @@ impl Machine for ControlMachine {
             Command::CancelErasure(cancellation) => cancel::cancel(txn, at, cancellation)?,
             Command::RecordBackup(new) => sets::record(txn, new)?,
             Command::ReportDestination(node, has) => rule::report(txn, *node, *has)?,
+            Command::ReportVaultCopy(report) => vault_copies::report(txn, at, report)?,
             Command::DisableBackups => rule::disable(txn)?,
             Command::StartIncarnation(new) => sets::start_incarnation(txn, at, new)?,
             Command::PutRetention(new) => retention::apply::put(txn, new)?,

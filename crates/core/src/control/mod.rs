@@ -38,6 +38,9 @@ pub use backup::rule::{
     awaits_export, nodes_by_destination, oldest_retained_epoch, reported_destination, uses_backups,
 };
 pub use backup::sets::{BackupSetKind, ExportRow, RecordBackup, StartIncarnation, has_backup, last_export};
+pub use backup::vault_copies::{
+    ReportVaultCopy, VaultCopies, VaultCopy, VaultCopyRow, share_to_copy, vault_copy,
+};
 pub use command::{Command, Genesis};
 pub use custody::attestation::{
     AttestDestroyed, LeaseExpired, NodeAttestation, RegisterKeys, VaultRolledBack, VerifyEpoch,

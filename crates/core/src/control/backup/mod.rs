@@ -3,3 +3,4 @@
 pub(crate) mod apply;
 pub(crate) mod rule;
 pub(crate) mod sets;
+pub(crate) mod vault_copies;

@@ -10,6 +10,7 @@ mod rights;
 use eunoe_types::{Decoder, ErasureId, Kid, NodeId};
 
 use super::backup::rule::decode_destination;
+use super::backup::vault_copies::VaultCopyRow;
 use super::custody::rotation::RotationRow;
 use super::erasure::full_rekey::FullRekeyRow;
 use super::membership::addresses::ReportRow;
@@ -87,6 +88,7 @@ pub(crate) fn check_row(
         table::DESTROYED => keys::destroyed(pass, view, key)?,
         table::BACKUP | table::RETIRED_TLS_KEY => drop(part::<32>(key, 0)?),
         table::DESTINATION => destination(pass, view, key, value)?,
+        table::VAULT_COPY => drop(VaultCopyRow::decode(value)?),
         table::BACKUPS_ENABLED => Decoder::new(value).finish()?,
         table::RECOVERY => recovery(pass, view, key)?,
         table::RETENTION => retention::rule(pass, view, key, value)?,

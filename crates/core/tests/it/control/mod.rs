@@ -19,3 +19,4 @@ mod retention;
 pub(crate) mod rights;
 mod time;
 mod transparency;
+mod vault_copies;

@@ -24,3 +24,4 @@ mod revocation;
 mod rights;
 mod splits;
 mod tls_key;
+mod vault_copies;

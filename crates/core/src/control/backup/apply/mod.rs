@@ -3,3 +3,4 @@
 mod old_shares;
 pub(crate) mod rule;
 pub(crate) mod sets;
+pub(crate) mod vault_copies;

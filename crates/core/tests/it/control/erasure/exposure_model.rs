@@ -106,6 +106,7 @@ impl ExposureModel {
             | Command::Rights(_)
             | Command::Ledger(_)
             | Command::Audit(_)
+            | Command::ReportVaultCopy(_)
             | Command::Leaders(_)
             | Command::Egress(_) => {}
         }
