@@ -41,4 +41,7 @@ pub struct ConfigureArgs {
     /// Peer address of an old node that hands its share over to this one; may be repeated
     #[arg(long, value_name = "HOST:PORT")]
     pub restore_from: Vec<String>,
+    /// This node restores the realm, even if no old node hands a share over
+    #[arg(long)]
+    pub restore: bool,
 }

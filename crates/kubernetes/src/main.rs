@@ -17,6 +17,7 @@ mod record;
 mod release;
 mod removal;
 mod replicas;
+mod retained;
 mod rollout;
 mod secrets;
 mod steps;

@@ -39,7 +39,7 @@ pub(super) async fn configure(arguments: &ConfigureArgs) -> Result<(), Failure> 
     let input = Path::new(INPUT);
     let output = Path::new(OUTPUT);
     let record = Record::parse(&files::read(&input.join(record::FILE))?)?;
-    let is_restore = !arguments.restore_from.is_empty();
+    let is_restore = arguments.restore || !arguments.restore_from.is_empty();
     let config = complete(&files::read(&input.join(CONFIG))?, &record, is_restore)?;
     if let Some(machine) = &arguments.machine {
         let site = config.get("site").and_then(Value::as_str).unwrap_or_default();
@@ -76,6 +76,11 @@ fn complete(template: &str, record: &Record, is_restore: bool) -> Result<Table, 
     config
         .entry("realm")
         .or_insert_with(|| record.realm.clone().into());
+    if record.has_unrecorded_keys
+        && let Some(tls) = config.get_mut("tls").and_then(Value::as_table_mut)
+    {
+        tls.insert("accept_configured_keys".to_owned(), true.into());
+    }
     let is_joining = |table: &Table| {
         let id = table.get("node_id").and_then(Value::as_integer);
         id.and_then(|id| u64::try_from(id).ok())

@@ -24,6 +24,10 @@ pub(super) struct Release {
     pub(super) allow_no_spare: bool,
     /// The old cluster's nodes that hand their shares over. Empty unless this is a restore.
     pub(super) restore_from: Vec<Node>,
+    /// Whether a restore takes the shares of `lost_nodes` from the backup.
+    pub(super) restore_vault_copies: bool,
+    /// Whether the nodes start on the volumes of a cluster whose Secrets and record are lost.
+    pub(super) retained_volumes: bool,
     pub(super) clients: Vec<Client>,
     /// The cert-manager issuer that replaces the built-in authority.
     pub(super) issuer_ref: Option<Value>,
@@ -111,7 +115,7 @@ impl Release {
     }
 
     pub(super) fn is_restore(&self) -> bool {
-        !self.restore_from.is_empty()
+        self.restore_vault_copies || !self.restore_from.is_empty()
     }
 
     pub(super) fn lists(&self, id: u64) -> bool {

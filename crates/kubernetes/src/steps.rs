@@ -13,8 +13,8 @@ use super::manager::Manager;
 use super::wait::{self, Poll};
 use super::workloads::{self, Workloads};
 use super::{
-    credentials, health, key_change, leader_site, membership, plan, pruning, removal, replicas, rollout,
-    volumes,
+    credentials, health, key_change, leader_site, membership, plan, pruning, removal, replicas, retained,
+    rollout, volumes,
 };
 
 /// Changes no running node, except that it renews certificates that are due.
@@ -30,6 +30,7 @@ pub(super) async fn prepare(mut manager: Manager) -> Result<(), Failure> {
     if workloads.is_empty() && !manager.release.is_restore() {
         require_volumes(&manager).await?;
     }
+    let is_recovery = retained::is_starting(&manager).await?;
     volumes::to_grow(&manager, &workloads).await?;
     // The job of an upgrade that Helm stopped waiting for must not go on changing the cluster.
     manager
@@ -42,7 +43,8 @@ pub(super) async fn prepare(mut manager: Manager) -> Result<(), Failure> {
         manager.record.realm = match manager.release.realm.as_str() {
             "" if has_volumes(&manager, nodes.map(|node| node.id)).await? => {
                 return Err(Failure::usage(
-                    "the nodes have volumes already, so set the value realm to theirs",
+                    "the nodes have volumes already, so set the value realm to theirs. If the namespace was deleted, also \
+                     set restore.retainedVolumes",
                 ));
             }
             "" => hex(&random::<16>()?),
@@ -55,7 +57,11 @@ pub(super) async fn prepare(mut manager: Manager) -> Result<(), Failure> {
         manager.record.joining = plan::joining(&manager.release);
     }
     credentials::provide(&mut manager).await?;
+    if is_recovery {
+        retained::start(&mut manager);
+    }
     pruning::prevent(&manager).await?;
+    volumes::exclude_from_snapshots(&manager).await?;
     // Only the first node of a restore may start by itself.
     manager.record.bootstrapped |= manager.release.is_restore();
     manager.save().await
@@ -105,6 +111,7 @@ pub(super) async fn finish(mut manager: Manager) -> Result<(), Failure> {
         let ready = workloads::ready(&manager, &workloads);
         let client = manager.operator(&ready).await?;
         if !manager.release.has_own_certificates() {
+            Box::pin(retained::finish(&mut manager, &client.cluster())).await?;
             Box::pin(key_change::repair(&mut manager, &client.cluster(), &ready)).await?;
         }
         // New members come first, so that a cluster that lost a node has a spare voter during the restarts.
@@ -131,6 +138,7 @@ pub(super) async fn finish(mut manager: Manager) -> Result<(), Failure> {
         membership::settle(&manager, &members).await?;
     }
     pruning::prevent(&manager).await?;
+    volumes::exclude_from_snapshots(&manager).await?;
     output::note(&format!("these nodes serve: {}", list(&members)));
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Grows the nodes' volumes.
+//! Grows and labels the nodes' volumes.
 
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::output;
@@ -69,4 +69,17 @@ pub(super) async fn grow(manager: &Manager, id: u64) -> Result<(), Failure> {
         }))
     })
     .await
+}
+
+/// Makes Velero skip the claims, because a snapshot of a vault undoes erasures. A StatefulSet's claim template is
+/// immutable, so the chart cannot set the label.
+pub(super) async fn exclude_from_snapshots(manager: &Manager) -> Result<(), Failure> {
+    let label = json!({"metadata": {"labels": {"velero.io/exclude-from-backup": "true"}}});
+    let claims = manager.api.of::<PersistentVolumeClaim>();
+    for id in manager.record.nodes.keys() {
+        claims
+            .patch_if_present(&manager.release.claim(*id), &label)
+            .await?;
+    }
+    Ok(())
 }

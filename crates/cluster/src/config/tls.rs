@@ -28,6 +28,8 @@ pub struct TlsConfig {
     /// Maximum lifetime in days of any node's certificate, including this node's: 1 to 1,000,000. Client
     /// certificates may last longer.
     pub certificate_days_max: u32,
+    /// Whether the keys in `members` are accepted even though the cluster has recorded others.
+    pub accept_configured_keys: bool,
 }
 
 /// An authority that certifies only some clients.
@@ -72,6 +74,10 @@ pub(super) struct TlsFile {
     /// Longest validity of a node's certificate, including this node's, in days: 1 to 1,000,000. Client
     /// certificates may be valid for longer.
     certificate_days_max: Option<u32>,
+    /// Accepts the keys in `members` although the cluster has recorded others, unless it has retired them. Set it only
+    /// after the nodes' keys were lost, until `eunoe cluster change-key` has recorded the new ones.
+    #[serde(default)]
+    accept_configured_keys: bool,
 }
 
 impl TlsFile {
@@ -109,6 +115,7 @@ impl TlsFile {
             key: self.key,
             revoked: self.revoked,
             certificate_days_max,
+            accept_configured_keys: self.accept_configured_keys,
         })
     }
 }

@@ -17,7 +17,7 @@ use eunoe_types::{Fault, NodeId};
 /// A node that is behind, such as a new one that replays the log, may not know a member's latest key. Until
 /// it has caught up, it therefore also accepts the configured key, unless it knows that key to be retired.
 /// It keeps doing so for a member whose key is revoked, because announcing a new key may need that member's
-/// vote.
+/// vote, and with `tls.accept_configured_keys`, because no member may have its recorded key any more.
 pub(crate) fn update_directory(shared: &NodeContext, control: &GroupHandle) -> Result<(), NodeError> {
     // Holding the lock keeps an older state from overwriting a newer one.
     let knows_keys = shared.knows_member_keys.lock();
@@ -32,7 +32,7 @@ pub(crate) fn update_directory(shared: &NodeContext, control: &GroupHandle) -> R
             let configured = shared
                 .config
                 .member(row.id)
-                .filter(|_| !*knows_keys || is_revoked);
+                .filter(|_| !*knows_keys || is_revoked || shared.config.tls.accept_configured_keys);
             let entry = PeerEntry {
                 suspended: suspended.contains(&row.id),
                 ..peer_entry(view, &row, configured.map(|member| member.spki_sha256))?

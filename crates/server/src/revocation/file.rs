@@ -109,6 +109,7 @@ mod tests {
             cert: PathBuf::new(),
             key: PathBuf::new(),
             revoked: Some(path.clone()),
+            accept_configured_keys: false,
             certificate_days_max: 31,
         };
         let missing = RevokedFileError::Unreadable(path.clone(), Unreadable::Missing);

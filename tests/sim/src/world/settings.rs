@@ -88,6 +88,7 @@ pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId], moves: bool) -> Confi
             cert: PathBuf::new(),
             key: PathBuf::new(),
             revoked: None,
+            accept_configured_keys: false,
             certificate_days_max: 31,
         },
         issuers: Vec::new(),
