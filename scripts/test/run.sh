@@ -22,7 +22,7 @@ done
 selected="$(scripts/tools/nextest.sh list --locked --color never --message-format oneline \
     "${packages[@]}" "${selection[@]}")"
 selects() { grep -qE "^eunoe-($1)" <<<"$selected"; }
-if selects 'vault::it (standby|transit)::|tests::black_box operations::(outages|vaults)::'; then
+if selects 'vault::it (standby|transit)::|tests::black_box (operations::(outages|vaults)|restore::vault_copies)::'; then
     scripts/tools/openbao.sh version >/dev/null
 fi
 if selects 'backup::it s3::'; then scripts/tools/moto.sh --help >/dev/null; fi

@@ -10,6 +10,8 @@ from issuer import CURVE
 from release import REPOSITORY
 
 PROGRAM = REPOSITORY / "scripts/tools/openbao.sh"
+# What the name of a restore's claim on a vault has in place of an epoch.
+CLAIM = "-7164208212674438177-"
 POLICY = REPOSITORY / "docs/operations/transit-policy.hcl"
 
 
@@ -73,6 +75,6 @@ class OpenBao:
         return self.bao("token", "create", "-policy=nodes", "-no-default-policy", "-field=token").strip()
 
     def owners(self) -> set[int]:
-        """The ids of the nodes that have keys, which are named eunoe-NODE-…."""
+        """The ids of the nodes that have keys of shares, which are named eunoe-NODE-…."""
         names = json.loads(self.bao("list", "-format=json", "transit/keys"))
-        return {int(name.split("-")[1]) for name in names}
+        return {int(name.split("-")[1]) for name in names if CLAIM not in name}

@@ -4,8 +4,8 @@
 //! A backup set consists of snapshots in the format that nodes send to each other: encrypted bytes and a hash
 //! of each file. There are two kinds. *Data* holds the states of the data groups and is usable at any age.
 //! *Keys* holds the state of the control group, including the key trees. Only the newest of those is usable,
-//! because the shares that decrypt older ones are destroyed. No backup set holds a share or a root, so an
-//! attacker with all of them can read nothing.
+//! because the shares that decrypt older ones are destroyed. No backup set holds a root or a readable
+//! share, so an attacker with all of them can read nothing.
 //!
 //! ```text
 //! <kind>/<name>/REALM               written first, so that an unfinished or damaged set has an owner too

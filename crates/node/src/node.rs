@@ -8,11 +8,11 @@ use std::time::Duration;
 use eunoe_chat::call::CallContext;
 use eunoe_chat::services::ServiceState;
 use eunoe_cluster::backup::setup::{self, BackupHandle};
-use eunoe_cluster::backup::{Backups, report, rollback};
-use eunoe_cluster::config::Config;
+use eunoe_cluster::backup::{Backups, report, rollback, vault_copies};
+use eunoe_cluster::config::{Config, VaultConfig};
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::custody::keys::Keys;
-use eunoe_cluster::custody::{custodian, key_registration, lease, unseal};
+use eunoe_cluster::custody::{custodian, key_registration, lease, lost_vaults, unseal};
 use eunoe_cluster::groups::{Groups, RemoteParts};
 use eunoe_cluster::health::HealthState;
 use eunoe_cluster::identity::candidate::Authorities;
@@ -242,6 +242,9 @@ impl Node {
             Arc::clone(shared),
             self.readers.clone(),
         ));
+        if shared.config.vault != VaultConfig::File {
+            shared.spawn(lost_vaults::refuse_if_claimed(Arc::clone(shared)));
+        }
         shared.spawn(addresses::follow_configuration(Arc::clone(shared)));
         shared.spawn(bootstrap::bootstrap_realm(Arc::clone(shared)));
         if !shared.config.recovery {
@@ -268,6 +271,7 @@ impl Node {
         shared.spawn(custodian::sweep_keyring(Arc::clone(shared)));
         shared.spawn(compaction::compact(Arc::clone(shared), self.raft.clone()));
         shared.spawn(obsolete_tables::free(Arc::clone(shared)));
+        shared.spawn(vault_copies::report(Arc::clone(shared)));
         if shared.config.recovery {
             return Ok(());
         }
@@ -283,6 +287,7 @@ impl Node {
         keeper::learn_time(shared).await?;
         shared.spawn(keeper::keep_time(Arc::clone(shared)));
         shared.spawn(driver::drive(Arc::clone(shared)));
+        shared.spawn(lost_vaults::decommission(Arc::clone(shared)));
         shared.spawn(first_share_keys::record(Arc::clone(shared)));
         shared.spawn(expiry::expire_periodically(
             Arc::clone(shared),

@@ -1,12 +1,14 @@
 //! The commands of `eunoed` that take part in a restore.
 
+use std::collections::BTreeMap;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use eunoe_cluster::config::Config;
+use eunoe_cluster::config::{Config, VaultConfig};
 use eunoe_server::restore::preview::preview;
 use eunoe_server::restore::{self, RestoreError, hand_over};
+use eunoe_types::NodeId;
 
 use crate::{File, Outcome, SUCCESS, load, prepare};
 
@@ -28,6 +30,14 @@ pub(crate) struct Restore {
     /// voters. If the node does run again, the realm has two incarnations.
     #[arg(long, value_name = "ID")]
     lost: Vec<u64>,
+    /// Take the shares of the nodes named with --lost from the backup, which needs `backup.vault_copies`. This deletes
+    /// their keys in the key server or token, so that they can never unseal again.
+    #[arg(long, requires = "lost")]
+    use_vault_copies: bool,
+    /// A file whose `[vault]` table reaches the keys of this old node, such as its `eunoed.toml`. Defaults to this
+    /// node's own `[vault]`.
+    #[arg(long, value_name = "ID=FILE", requires = "use_vault_copies", value_parser = parse_old_vault)]
+    old_vault: Vec<(NodeId, PathBuf)>,
     /// Only verify the data, one group at a time. The nodes that you add load it after `eunoe cluster set-replicas`, so
     /// that none needs space for all of it. Keep the backup set until they have.
     #[arg(long)]
@@ -64,6 +74,26 @@ fn parse_time(text: &str) -> Result<u64, &'static str> {
     let expected = "expected a time after 1970, such as 2026-03-04T09:15:00Z";
     let time: prost_types::Timestamp = text.parse().map_err(|_| expected)?;
     u64::try_from(time.seconds * 1_000 + i64::from(time.nanos / 1_000_000)).map_err(|_| expected)
+}
+
+fn parse_old_vault(text: &str) -> Result<(NodeId, PathBuf), &'static str> {
+    let parsed = text
+        .split_once('=')
+        .and_then(|(id, file)| Some((NodeId(id.parse().ok()?), file.into())));
+    parsed.ok_or("expected a node's id and a file, such as 1=old-1.toml")
+}
+
+fn old_vaults(args: &Restore) -> Result<BTreeMap<NodeId, VaultConfig>, Box<dyn std::error::Error>> {
+    let mut vaults = BTreeMap::new();
+    for (node, file) in &args.old_vault {
+        let vault = VaultConfig::load(file, *node).map_err(|error| format!("--old-vault {node}: {error}"))?;
+        if !args.lost.contains(&node.0) || vaults.insert(*node, vault).is_some() {
+            return Err(
+                format!("--old-vault {node} must be given once, and together with --lost {node}").into(),
+            );
+        }
+    }
+    Ok(vaults)
 }
 
 fn time(ms: u64) -> prost_types::Timestamp {
@@ -126,6 +156,8 @@ pub(crate) fn restore(args: &Restore) -> Outcome {
         keys: args.keys.clone(),
         lost: args.lost.clone(),
         spread: args.spread,
+        uses_vault_copies: args.use_vault_copies,
+        old_vaults: old_vaults(args)?,
     };
     let is_set_up = config.restored;
     match runtime.block_on(restore::restore(config, &options)) {
@@ -148,11 +180,11 @@ pub(crate) fn restore(args: &Restore) -> Outcome {
     Ok(SUCCESS)
 }
 
+fn nodes(nodes: &[u64]) -> String {
+    Vec::from_iter(nodes.iter().map(ToString::to_string)).join(", ")
+}
+
 fn report(restored: &restore::Restored) {
-    let nodes = |nodes: &[u64]| {
-        let ids: Vec<String> = nodes.iter().map(ToString::to_string).collect();
-        ids.join(", ")
-    };
     eprintln!(
         "the restore is complete: data backup set {} in incarnation {} of the realm; start this node, then \
          add others",
@@ -190,7 +222,33 @@ fn report(restored: &restore::Restored) {
             restored.skipped_data.join(", ")
         );
     }
-    eprintln!("shares destroyed by their nodes: {}", nodes(&restored.spoke));
+    report_old_nodes(restored);
+}
+
+fn report_old_nodes(restored: &restore::Restored) {
+    if !restored.spoke.is_empty() || restored.claimed.is_empty() {
+        eprintln!("shares destroyed by their nodes: {}", nodes(&restored.spoke));
+    }
+    for vault in &restored.emptied {
+        let when = match vault.retained_until_ms {
+            Some(0) => "this node records that as its decommissioning when it starts".to_owned(),
+            Some(until) => format!(
+                "the key server retains them until {}, when this node records the decommissioning",
+                time(until)
+            ),
+            None => "vault.retention_days is not set, so record that with `eunoe cluster decommission` once the key \
+                     server has no copies of them"
+                .to_owned(),
+        };
+        eprintln!("the keys of node {} are deleted: {when}", vault.node);
+    }
+    if !restored.undeleted.is_empty() {
+        eprintln!(
+            "backups have copies of the vaults of nodes {}, so destroying their disks is not enough: delete their keys \
+             in the key server or token before you decommission them",
+            nodes(&restored.undeleted)
+        );
+    }
     if !restored.silent.is_empty() {
         eprintln!(
             "nodes {} handed over their shares but did not attest that they destroyed them: destroy their \

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Parser;
 
-use crate::{AttackError, DecryptedKeys, Dump, Evidence, MemoryKeys, Report, Stage};
+use crate::{AttackError, DecryptedKeys, Dump, Evidence, KeyBackends, MemoryKeys, Report, Stage};
 
 /// The default limit on page trials, which takes a few minutes on one processor.
 const PAGE_TRIALS: u64 = 100_000_000;
@@ -26,6 +26,9 @@ pub struct Args {
     /// Search the memory of a process, as a core file or a raw dump.
     #[arg(long, value_name = "FILE")]
     pub memory: Vec<PathBuf>,
+    /// Opens the copies of vaults in states and log entries.
+    #[command(flatten)]
+    pub key_backends: KeyBackends,
     /// Do not open the vaults in data directories.
     #[arg(long)]
     pub without_vaults: bool,
@@ -55,6 +58,7 @@ impl Args {
         for vault in &self.vault {
             evidence.add_vault(vault)?;
         }
+        self.key_backends.open_copies(&mut evidence);
         let memory = self.search_memory(&evidence)?;
         Report::of(&evidence, &memory, self.plaintexts)
     }

@@ -103,6 +103,12 @@ fn add_control(evidence: &mut Evidence, command: &Command<'_>) {
             .sealed
             .add_page(name.tree, name.level, name.index, page.sealed);
     };
+    if let Command::ReportVaultCopy(report) = command {
+        let copy = report.copy.clone();
+        evidence
+            .vault_copies
+            .extend(copy.map(|copy| (report.node, copy.root, copy.bytes)));
+    }
     if let Command::StagePages { pages, .. } = command {
         pages.iter().for_each(|found| page(evidence, found));
     }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use eunoe_core::control::{KeyState, RootCommitments};
 use eunoe_crypto::{Commitment, Levels};
-use eunoe_types::{Kid, Realm};
+use eunoe_types::{Kid, NodeId, Realm};
 use serde::Serialize;
 
 use crate::{AttackError, Contents, Roots, TreeCiphertexts, entries, files};
@@ -19,6 +19,8 @@ pub struct Counts {
     pub states: u64,
     /// Vaults that could be opened.
     pub vaults: u64,
+    /// Copies of vaults whose keys were not available.
+    pub closed_vault_copies: u64,
     /// Bytes that were searched for log entries.
     pub bytes_searched: u64,
 }
@@ -47,6 +49,8 @@ pub struct Evidence {
     /// The epoch of each attempt.
     pub(crate) attempts: BTreeMap<u64, u64>,
     pub(crate) roots: Roots,
+    /// The copies of vaults, each with its node and the root of its share.
+    pub(crate) vault_copies: BTreeSet<(NodeId, (u64, u32), Vec<u8>)>,
     pub(crate) counts: Counts,
     /// The parts of the evidence that could not be read, with the reasons.
     pub(crate) unread: Vec<(PathBuf, String)>,

@@ -58,6 +58,12 @@ fn add_control(evidence: &mut Evidence, view: &dyn StateView) -> Result<(), Faul
             }
         }
     }
+    for node in control::nodes(view)? {
+        let copy = control::vault_copy(view, node.id)?.and_then(|row| row.copy);
+        evidence
+            .vault_copies
+            .extend(copy.map(|copy| (node.id, copy.root, copy.bytes)));
+    }
     for (key, _) in rows_of(view, KEY_STATE)? {
         let kid = key.get(1..).and_then(|kid| Kid::try_from(kid).ok());
         let Some(kid) = kid else { continue };

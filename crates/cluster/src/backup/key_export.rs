@@ -80,7 +80,7 @@ fn export_delay(
     own: NodeId,
     leader: Option<NodeId>,
 ) -> Result<Option<Duration>, Fault> {
-    if !control::awaits_export(view, true)? {
+    if !control::awaits_export(view, true)? && !control::VaultCopies::read(view)?.need_export() {
         return Ok(None);
     }
     turn(view, own, leader)

@@ -18,6 +18,7 @@ pub mod rollback;
 pub mod schedule;
 pub mod setup;
 pub mod space;
+pub mod vault_copies;
 mod volume;
 
 use std::collections::BTreeMap;
@@ -363,6 +364,7 @@ impl Backups {
     async fn pin_keys(&self) -> ApiResult<(u64, PinnedSnapshot)> {
         for _ in 0..ATTEMPTS {
             let before = self.epoch()?;
+            vault_copies::await_enough(self.control()).await?;
             let pinned = self.snapshot(self.control()).await?;
             // Epochs only increase, so if the epoch is the same before and after, the snapshot belongs to it.
             if self.epoch()? == before {

@@ -24,6 +24,8 @@ pub struct BackupConfig {
     pub interval: Option<Duration>,
     /// The age at which a scheduled backup uploads an unchanged file again.
     pub reupload_after: Duration,
+    /// Whether backups get a copy of this node's vault.
+    pub vault_copies: bool,
 }
 
 /// The kind of a backup destination.
@@ -65,6 +67,10 @@ pub(super) struct BackupFile {
     /// Seconds after which a scheduled backup uploads an unchanged file again: 1 to 31,536,000, by default 604,800. With
     /// Object Lock, the newest set is locked for at least the bucket's retention minus this.
     reupload_after_s: Option<u64>,
+    /// Whether backups get a copy of this node's `transit` or `pkcs11` vault, so that the destination and the key
+    /// server suffice for a restore. Together they then open all live data.
+    #[serde(default)]
+    vault_copies: bool,
     /// An S3-compatible bucket.
     s3: Option<S3File>,
 }
@@ -126,6 +132,7 @@ impl BackupFile {
         )?;
         Ok(BackupConfig {
             reupload_after: Duration::from_secs(reupload_after_s),
+            vault_copies: self.vault_copies,
             site,
             target,
             interval,

@@ -160,16 +160,19 @@ pub struct LogConfig {
     pub level: tracing::level_filters::LevelFilter,
 }
 
+fn read_text(path: &Path) -> Result<String, ConfigError> {
+    let text = std::fs::read(path).and_then(|bytes| eunoe_types::text_file::decode(&bytes));
+    text.map_err(|source| ConfigError::Read {
+        path: path.to_owned(),
+        source,
+    })
+}
+
 impl Config {
     /// Reads and validates the file at `path`, without opening the files that it refers to. The default
     /// limits are sized for this process.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
-        let text = std::fs::read(path).and_then(|bytes| eunoe_types::text_file::decode(&bytes));
-        let text = text.map_err(|source| ConfigError::Read {
-            path: path.to_owned(),
-            source,
-        })?;
-        Self::parse_for(&text, Machine::detect())
+        Self::parse_for(&read_text(path)?, Machine::detect())
     }
 
     /// Parses and validates a file's text. The default limits are those of the smallest machine.
@@ -183,6 +186,11 @@ impl Config {
         config.check()?;
         config.members.sort_by_key(|member| member.node_id);
         Ok(config)
+    }
+
+    /// Whether backups get a copy of this node's vault.
+    pub fn offers_vault_copies(&self) -> bool {
+        self.backup.as_ref().is_some_and(|backup| backup.vault_copies)
     }
 
     /// The member with this id.
@@ -260,6 +268,11 @@ impl Config {
             distinct(client, admin) && distinct(peer, admin),
             "listen.admin",
             "must differ from the others",
+        )?;
+        require(
+            !self.offers_vault_copies() || self.vault != VaultConfig::File,
+            "backup.vault_copies",
+            "needs a `transit` or `pkcs11` vault: the copy of a `file` vault would undo erasures",
         )?;
         self.check_members()?;
         self.web.check(self)?;

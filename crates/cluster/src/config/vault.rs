@@ -1,12 +1,13 @@
 //! `[vault]`: where shares of the root are stored.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use eunoe_core::placement::Site;
+use eunoe_types::NodeId;
 use eunoe_vault::{Pkcs11Options, TransitAddress, TransitAddressError, TransitOptions};
 use serde::Deserialize;
 
-use super::{ConfigError, is_text, require};
+use super::{ConfigError, is_text, read_text, require};
 
 /// Maximum length in bytes of a PKCS#11 token label.
 const LABEL_BYTES_MAX: usize = 32;
@@ -26,6 +27,26 @@ pub enum VaultConfig {
 }
 
 impl VaultConfig {
+    /// Reads the `[vault]` table of a file for a node, and ignores the rest.
+    pub fn load(path: &Path, node: NodeId) -> Result<Self, ConfigError> {
+        #[derive(Deserialize)]
+        struct WithVault {
+            vault: VaultFile,
+        }
+        let text = read_text(path)?;
+        let file: WithVault = toml::from_str(&text).map_err(|error| ConfigError::syntax(&text, &error))?;
+        file.vault.read(node.0)
+    }
+
+    /// The same server or token and the same credentials, for the keys of another node.
+    pub fn for_node(&self, node: NodeId) -> Self {
+        let mut other = self.clone();
+        if let Self::Transit(options, _) = &mut other {
+            options.node = node.0;
+        }
+        other
+    }
+
     /// A warning about a valid setting that may overstate or prevent destruction.
     pub fn warning(&self) -> Option<&'static str> {
         let Self::Transit(options, _) = self else {

@@ -7,6 +7,7 @@ pub mod key_registration;
 pub mod keys;
 pub mod lease;
 pub(crate) mod lease_expiry;
+pub mod lost_vaults;
 pub(crate) mod reconstruction;
 pub mod release;
 pub mod seal_check;

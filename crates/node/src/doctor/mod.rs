@@ -2,6 +2,7 @@
 
 mod authorities;
 mod backups;
+mod disaster;
 mod links;
 mod quorums;
 mod receipts;
@@ -195,6 +196,7 @@ fn version(status: &Status) -> Vec<Finding> {
 /// Runs every check on a status. `fence_age_ms` is how long the oldest fenced erasure has waited.
 pub fn findings(status: &Status, config: &Config, fence_age_ms: u64) -> Vec<Finding> {
     let survival = status.survival.clone().unwrap_or_default();
+    let retention = std::env::var(disaster::VOLUME_RETENTION).ok();
     let findings = [
         nodes(status),
         links::check(status),
@@ -206,6 +208,7 @@ pub fn findings(status: &Status, config: &Config, fence_age_ms: u64) -> Vec<Find
         receipts::check(members(status), &config.audit, config.development),
         authorities::check(members(status)),
         backups::backups(status, &survival, env::now().0),
+        disaster::check(status.backups.as_ref(), retention.as_deref()),
         clocks(status),
         erasures(status, fence_age_ms),
         version(status),

@@ -119,7 +119,13 @@ pub(super) fn status(view: &dyn StateView) -> Result<Option<proto::BackupStatus>
         let nodes = control::nodes_by_destination(view, has_destination)?;
         Ok(nodes.into_iter().map(|node| node.0).collect())
     };
+    let copies = control::VaultCopies::read(view)?;
+    let mut uncopied = control::root(view)?.map_or_else(Vec::new, |root| root.sharing.holders);
+    uncopied.retain(|node| copies.is_offered && !copies.exported.contains(node));
     Ok(Some(proto::BackupStatus {
+        uses_vault_copies: copies.may_suffice(),
+        vault_copies_exported: copies.is_offered && copies.exported.len() >= copies.threshold,
+        without_vault_copy: uncopied.into_iter().map(|node| node.0).collect(),
         awaits_export: control::awaits_export(view, false)?,
         with_destination: ids(true)?,
         without_destination: ids(false)?,

@@ -79,7 +79,7 @@ pub enum RestoreError {
     /// A vault lacks a share that it had stored, and has an earlier one.
     #[error(
         "the vault of node {0} was rolled back, so a restore from it can undo DESTROYED erasures. Use the nodes' newest \
-         disks, or accept that with --keys {1} and repeat all erasures since those key trees"
+         disks and key server, or accept that with --keys {1} and repeat all erasures since those key trees"
     )]
     RolledBack(NodeId, String),
     /// A realm has one incarnation at a time.
@@ -103,7 +103,8 @@ pub enum RestoreError {
     /// Too few shares are available to reconstruct the root.
     #[error(
         "reconstructing the root requires the shares of {needed} old-cluster nodes; {} offer theirs{}. Run \
-         `eunoed release-share` on more of them; without enough vaults the data is permanently unreadable",
+         `eunoed release-share` on more of them; without enough vaults the data is permanently unreadable, unless \
+         the cluster had `backup.vault_copies`, which `--use-vault-copies` restores from",
         list(present),
         named(unreachable)
     )]
@@ -115,6 +116,31 @@ pub enum RestoreError {
         /// Holders that did not respond.
         unreachable: Vec<NodeId>,
     },
+    /// Too few shares are available, including those in the backup.
+    #[error(
+        "reconstructing the root requires the shares of {needed} old-cluster nodes; available: {}. The copy of a \
+         vault counts only if its node had `backup.vault_copies` and is named with --lost, and if `[vault]` or \
+         --old-vault may use its keys. An earlier restore has deleted those, if it completed",
+        list(present)
+    )]
+    TooFewCopies {
+        /// The number of shares required.
+        needed: usize,
+        /// Old-cluster nodes whose shares were found.
+        present: Vec<NodeId>,
+    },
+    /// The key server or token of an old node has failed.
+    #[error("cannot use the keys of old-cluster node {0}: {1}")]
+    OldVault(NodeId, eunoe_vault::VaultError),
+    /// The placement policy does not allow the key server of an old node.
+    #[error("the key server of old-cluster node {0}: {1}")]
+    OldVaultSite(NodeId, String),
+    /// Two restores would create two incarnations.
+    #[error(
+        "another restore, by node {0}, has claimed the old vaults. Continue that one or, if its node will never run, \
+         restore under another id with `--lost {0}`"
+    )]
+    OtherRestore(u64),
     /// A majority of the old voters may still be running.
     #[error(
         "{} of the old cluster do not hand over their shares and are a majority of its voters: if they are \

@@ -3,7 +3,7 @@
 //!
 //! The first node of the new incarnation is prepared in an empty data directory, without a cluster. The key
 //! trees and the data come from the backup destination, and the root from the shares that old-cluster nodes
-//! hand over. The control group's state machine then runs as it would in a cluster: it retires the old nodes,
+//! hand over, or that the key trees have copies of. The control group's state machine then runs as it would in a cluster: it retires the old nodes,
 //! admits this one and re-keys to a root that only this node has. Once started, the node is a single-node
 //! cluster that others join as usual. If the data is too large for it, it only verifies the data, and the nodes that
 //! join load it (ADR 0040).
@@ -26,13 +26,15 @@ mod retirement;
 mod stage;
 mod target;
 mod trees;
+mod vault_copies;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use self::old_cluster::ShareSource;
 use self::trees::OfferedShare;
 use eunoe_backup::{Destination, SetManifest};
-use eunoe_cluster::config::Config;
+use eunoe_cluster::config::{Config, VaultConfig};
 use eunoe_cluster::node_error::NodeError;
 use eunoe_cluster::signing::attester::Signer;
 use eunoe_cluster::vaults;
@@ -70,6 +72,19 @@ pub struct RestoreOptions {
     pub lost: Vec<u64>,
     /// Whether the data is only verified, and is loaded later by the nodes that will store it.
     pub spread: bool,
+    /// Whether the shares of the `lost` nodes are taken from the copies of their vaults in the backup.
+    pub uses_vault_copies: bool,
+    /// How to reach the keys of those nodes. The default is the new node's own configuration.
+    pub old_vaults: BTreeMap<NodeId, VaultConfig>,
+}
+
+/// An old-cluster node whose keys the restore has deleted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EmptiedVault {
+    /// The node.
+    pub node: u64,
+    /// Until when the key server retains deleted keys: 0 if it does not. `None` if that is unknown.
+    pub retained_until_ms: Option<u64>,
 }
 
 /// The result of a restore.
@@ -105,6 +120,15 @@ pub struct Restored {
     /// Old-cluster nodes that block later erasures from reaching DESTROYED until they are decommissioned,
     /// because their remaining shares may suffice to reconstruct a root.
     pub in_the_way: Vec<u64>,
+    /// Old-cluster nodes whose vaults the restore has claimed in their key server or token.
+    #[serde(default)]
+    pub claimed: Vec<u64>,
+    /// Those whose keys it has deleted.
+    #[serde(default)]
+    pub emptied: Vec<EmptiedVault>,
+    /// Old-cluster nodes whose vaults have copies in backups, and whose keys may still exist.
+    #[serde(default)]
+    pub undeleted: Vec<u64>,
 }
 
 /// The inputs of a restore.
@@ -138,7 +162,7 @@ pub async fn restore(config: Config, options: &RestoreOptions) -> Result<Restore
     };
     // Always reload from disk, whichever process wrote it: once the old-cluster nodes have destroyed their
     // shares, nothing else remains.
-    let restored = retirement::retire_old_cluster(&config, &target, &material, restored).await?;
+    let restored = retirement::retire_old_cluster(&config, options, &target, &material, restored).await?;
     target.finish(&restored)?;
     Ok(restored)
 }
@@ -172,7 +196,12 @@ async fn start(
         material,
     };
     target.start(config)?;
-    let prepared = prepare_node(&context, sets).await;
+    let prepared = prepare_node(&context, sets).await.map_err(|error| match error {
+        RestoreError::TooFewShares { needed, present, .. } if options.uses_vault_copies => {
+            RestoreError::TooFewCopies { needed, present }
+        }
+        error => error,
+    });
     if prepared.is_err()
         && let Err(error) = target.clear(config)
     {
@@ -212,6 +241,7 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
     context.restore_data(&states, &node, &data.0).await?;
 
     let arena = arena(config)?;
+    let claimed = claim_copies(holders.iter().chain(&others));
     let (old_root, mut given) = reconstruct_root(&holders, &root, slot, &arena).await?;
     given.extend(collect_unused_shares(&others).await);
     // A node that offered its share may not have handed it over after all.
@@ -237,7 +267,8 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
     offline.assign_groups(data.0.splits.clone(), source)?;
     offline.flush()?;
     let genesis = control::genesis(&offline.view())?;
-    let givers = holders.iter().chain(&others);
+    let offering = holders.iter().chain(&others);
+    let givers = offering.filter(|(old_node, _)| matches!(old_node.source, ShareSource::Peer(_)));
     let restored = Restored {
         incarnation: genesis.map_or(0, |genesis| genesis.incarnation.0),
         data: data.0.header.name(),
@@ -252,6 +283,9 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
         silent: givers.map(|(old_node, _)| old_node.node.0).collect(),
         // Determined after the old-cluster nodes have attested.
         in_the_way: Vec::new(),
+        claimed,
+        emptied: Vec::new(),
+        undeleted: Vec::new(),
     };
     target.commit(config, &restored)?;
     Ok(restored)
@@ -318,19 +352,15 @@ async fn reconstruct_root(
     // Deferred shares come with the stored ones, so absent holders go last.
     let (stored, absent): (Vec<_>, Vec<_>) = holders.iter().partition(|(_, offered)| *offered == slot);
     for (holder, offered) in stored.into_iter().chain(absent) {
-        match holder.give_share(*offered).await {
-            Ok(share) => {
-                given.push(holder.node);
-                let deferred = combiner.deferred_for(holder.node);
-                let opened = deferred.and_then(|deferred| open_deferred(&share, deferred, slot.into()));
-                let share = opened.unwrap_or(share);
-                if let Err(error) = combiner.add(holder.node, &share) {
-                    tracing::error!(node = %holder.node, %error, "the node handed over a share that does not belong to the root");
-                }
-            }
-            Err(status) => {
-                tracing::error!(node = %holder.node, %status, "the node did not hand over its share")
-            }
+        let Some(share) = holder.take_share(*offered).await else {
+            continue;
+        };
+        given.push(holder.node);
+        let deferred = combiner.deferred_for(holder.node);
+        let opened = deferred.and_then(|deferred| open_deferred(&share, deferred, slot.into()));
+        let share = opened.unwrap_or(share);
+        if let Err(error) = combiner.add(holder.node, &share) {
+            tracing::error!(node = %holder.node, %error, "the node handed over a share that does not belong to the root");
         }
     }
     let root = combiner.root(arena).map_err(NodeError::from)?;
@@ -347,14 +377,28 @@ async fn reconstruct_root(
 async fn collect_unused_shares(others: &[OfferedShare]) -> Vec<NodeId> {
     let mut given = Vec::new();
     for (other, slot) in others {
-        match other.give_share(*slot).await {
-            Ok(_) => given.push(other.node),
-            Err(status) => {
-                tracing::error!(node = %other.node, %status, "the node did not hand over its share")
-            }
+        if matches!(other.source, ShareSource::Peer(_)) && other.take_share(*slot).await.is_some() {
+            given.push(other.node);
         }
     }
     given
+}
+
+/// Claims every copied vault that the credentials allow, whether or not its share is needed, so that its keys are
+/// deleted later. Returns their nodes.
+fn claim_copies<'a>(offered: impl Iterator<Item = &'a OfferedShare>) -> Vec<u64> {
+    let mut claimed = Vec::new();
+    for (old_node, _) in offered {
+        if let ShareSource::Copy(vault) = &old_node.source {
+            match vault.claim() {
+                Ok(()) => claimed.push(old_node.node.0),
+                Err(error) => {
+                    tracing::error!(node = %old_node.node, %error, "the node's vault was not claimed")
+                }
+            }
+        }
+    }
+    claimed
 }
 
 fn arena(config: &Config) -> Result<KeyArena, RestoreError> {

@@ -349,6 +349,22 @@ impl OfflineControl {
         }
     }
 
+    /// Returns the holders that will still block the destruction of the current keys after these commands, without
+    /// applying them.
+    pub(super) fn blocking_holders_after(&self, commands: &[Command<'_>]) -> Result<Vec<NodeId>, Fault> {
+        let view = self.view();
+        let mut txn = Txn::new(&view);
+        let at = LogPosition {
+            term: 0,
+            index: self.index + 1,
+        };
+        for command in commands {
+            ControlMachine.apply(&mut txn, at, &command.encode())?;
+        }
+        let epoch = control::epoch(&txn)?.map_or(0, |epoch| epoch.epoch);
+        Ok(control::DestructionStatus::read(&txn)?.blocking_holders(epoch))
+    }
+
     /// Makes all changes durable.
     pub(super) fn flush(&self) -> Result<(), Fault> {
         self.engine.flush()

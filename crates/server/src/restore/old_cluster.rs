@@ -17,6 +17,7 @@ use tonic::{Request, Status};
 use tower::Service as _;
 
 use super::RestoreError;
+use super::vault_copies::CopiedVault;
 use crate::tls::{PeerConnector, TlsMaterial};
 
 /// Never resolved: the connector knows the address.
@@ -24,11 +25,22 @@ const ENDPOINT: &str = "http://peer";
 /// Generous, because a vault may be a distant server.
 const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 
-/// A client for an old-cluster node.
+/// An old-cluster node.
 pub(super) struct OldClusterNode {
     pub(super) node: NodeId,
-    client: HolderServiceClient<Channel>,
+    pub(super) source: ShareSource,
 }
+
+/// Where its shares come from.
+pub(super) enum ShareSource {
+    /// From `eunoed release-share`.
+    Peer(Peer),
+    /// From the backup.
+    Copy(Box<CopiedVault>),
+}
+
+/// A client for an old-cluster node.
+pub(super) struct Peer(HolderServiceClient<Channel>);
 
 /// The state of an old-cluster node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,19 +96,15 @@ async fn probe(node: NodeId, mut connector: PeerConnector) -> (OldClusterNode, P
     // A peer that presents the node's certificate is that node, whether or not it accepts this one.
     let is_reachable = connector.call(Uri::from_static(ENDPOINT)).await.is_ok();
     let channel = Endpoint::from_static(ENDPOINT).connect_with_connector_lazy(connector);
+    let mut client = HolderServiceClient::new(channel);
     let old_node = OldClusterNode {
         node,
-        client: HolderServiceClient::new(channel),
+        source: ShareSource::Peer(Peer(client.clone())),
     };
     if !is_reachable {
         return (old_node, ProbeResult::Unreachable);
     }
-    let result = match old_node
-        .client
-        .clone()
-        .list_shares(timed(ListSharesRequest {}))
-        .await
-    {
+    let result = match client.list_shares(timed(ListSharesRequest {})).await {
         Ok(shares) => ProbeResult::Offers(shares.into_inner().shares.iter().map(slot).collect()),
         Err(_) => ProbeResult::Running,
     };
@@ -117,6 +125,28 @@ fn timed<T>(message: T) -> Request<T> {
 }
 
 impl OldClusterNode {
+    pub(super) fn copied(node: NodeId, vault: CopiedVault) -> Self {
+        Self {
+            node,
+            source: ShareSource::Copy(Box::new(vault)),
+        }
+    }
+
+    /// Takes its share of a root, after which it never runs again. A failure is logged.
+    pub(super) async fn take_share(&self, slot: Slot) -> Option<SecretBytes> {
+        let taken = match &self.source {
+            ShareSource::Peer(peer) => peer.give_share(slot).await.map_err(|status| status.to_string()),
+            ShareSource::Copy(vault) => vault.share(slot).map_err(|error| error.to_string()),
+        };
+        taken
+            .inspect_err(
+                |error| tracing::error!(node = %self.node, error, "the node's share was not handed over"),
+            )
+            .ok()
+    }
+}
+
+impl Peer {
     /// Has the node hand over its share of a root.
     pub(super) async fn give_share(&self, slot: Slot) -> Result<SecretBytes, Status> {
         let hand_over = HandOver::generate().map_err(|_| Status::internal("the entropy source failed"))?;
@@ -127,7 +157,7 @@ impl OldClusterNode {
             }),
             public_key: bytes::Bytes::copy_from_slice(&hand_over.public()),
         };
-        let given = self.client.clone().give_share(timed(request)).await?.into_inner();
+        let given = self.0.clone().give_share(timed(request)).await?.into_inner();
         let share = hand_over.open(&given.share);
         share.map_err(|_| Status::data_loss("the share is encrypted to another key"))
     }
@@ -136,7 +166,7 @@ impl OldClusterNode {
     /// `recorded`.
     pub(super) async fn forget_shares(&self, recorded: bool) -> Result<bytes::Bytes, Status> {
         let request = timed(ForgetSharesRequest { recorded });
-        let response = self.client.clone().forget_shares(request).await?;
+        let response = self.0.clone().forget_shares(request).await?;
         Ok(response.into_inner().word)
     }
 }

@@ -30,6 +30,9 @@ fn restored() -> Restored {
         spoke: Vec::new(),
         silent: vec![1, 2],
         in_the_way: Vec::new(),
+        claimed: Vec::new(),
+        emptied: Vec::new(),
+        undeleted: Vec::new(),
     }
 }
 

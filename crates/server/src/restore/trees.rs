@@ -15,7 +15,7 @@ use eunoe_vault::Slot;
 use super::backup_sets::Set;
 use super::offline_control::OfflineControl;
 use super::old_cluster::{self, OldClusterNode, ProbeResult};
-use super::{RestoreContext, RestoreError, kind_label};
+use super::{RestoreContext, RestoreError, kind_label, vault_copies};
 
 /// The selected key trees and the nodes whose shares decrypt them.
 pub(super) struct SelectedKeyTrees {
@@ -121,11 +121,12 @@ pub(super) async fn choose(
         let epoch = control::epoch(&offline.view())?.ok_or(RestoreError::Damaged("it has no epoch"))?;
         let slot = custodian::slot_of(&epoch)?;
         let is_admitted = |node: &control::NodeRow| node.state.is_admitted();
-        let probed =
+        let mut probed =
             old_cluster::probe_all(&offline.view(), context.config, context.material, &is_admitted).await?;
         if let Some((old_node, _)) = probed.iter().find(|(_, probe)| *probe == ProbeResult::Running) {
             return Err(RestoreError::StillRunning(old_node.node));
         }
+        vault_copies::stand_in(&offline.view(), context.config, context.options, &mut probed)?;
         let offers: Vec<Offer> = probed
             .iter()
             .map(|(old_node, result)| (old_node.node, result.offer()))

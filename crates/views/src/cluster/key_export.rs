@@ -10,6 +10,9 @@ pub fn to_json(backups: &BackupStatus, nodes: &[Node]) -> Value {
         "awaits_export": backups.awaits_export,
         "with_destination": backups.with_destination,
         "without_destination": backups.without_destination,
+        "uses_vault_copies": backups.uses_vault_copies,
+        "vault_copies_exported": backups.vault_copies_exported,
+        "without_vault_copy": backups.without_vault_copy,
         "without_last_export": without_last_export(nodes),
     })
 }
@@ -88,6 +91,7 @@ mod tests {
             awaits_export: true,
             with_destination: vec![2],
             without_destination: vec![1, 3],
+            ..BackupStatus::default()
         };
         let text = |reachable| {
             let node = Node {

@@ -24,7 +24,7 @@ pub(super) struct KeyServers {
 }
 
 /// The documented policy, extended to the keys of every node.
-pub(super) fn policy_for_all_nodes() -> Value {
+pub(crate) fn policy_for_all_nodes() -> Value {
     json!({ "policy": POLICY.replace("eunoe-1-", "eunoe-") })
 }
 

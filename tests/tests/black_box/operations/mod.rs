@@ -2,7 +2,7 @@
 
 mod authority;
 mod install;
-mod key_servers;
+pub(crate) mod key_servers;
 mod lifecycle;
 mod outages;
 pub(crate) mod quota;
@@ -13,4 +13,4 @@ mod setup;
 mod telemetry;
 mod unix;
 pub(crate) mod upgrade;
-mod vaults;
+pub(crate) mod vaults;

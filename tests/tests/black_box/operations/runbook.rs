@@ -44,7 +44,9 @@ impl<'a> Machines<'a> {
         let is_free = |first: &u16| {
             (*first..*first + 3).all(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok())
         };
-        let blocks = RUNBOOK
+        // `restore::vault_copies` runs the rest.
+        let (steps, _) = RUNBOOK.split_once("## Restore from the bucket").unwrap();
+        let blocks = steps
             .split("```")
             .skip(1)
             .step_by(2)

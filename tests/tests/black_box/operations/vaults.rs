@@ -3,12 +3,11 @@
 
 #[expect(dead_code, reason = "the vault crate's own tests use all of it")]
 #[path = "../../../../crates/vault/tests/it/openbao.rs"]
-pub(super) mod openbao;
+pub(crate) mod openbao;
 #[path = "../../../../crates/vault/tests/it/own_process.rs"]
 mod own_process;
-#[expect(dead_code, reason = "the vault crate's own tests use all of it")]
 #[path = "../../../../crates/vault/tests/it/softhsm.rs"]
-mod softhsm;
+pub(crate) mod softhsm;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -133,7 +132,7 @@ async fn a_key_server_stores_the_deferred_share_of_a_node_with_a_token() {
     survive_an_absence(3, 1).await;
 }
 
-fn token_config(token: &Token) -> String {
+pub(crate) fn token_config(token: &Token) -> String {
     let options = token.options();
     format!(
         "[vault]\nkind = \"pkcs11\"\nmodule = \"{}\"\ntoken_label = \"{}\"\npin_file = \"{}\"\n",
@@ -143,7 +142,7 @@ fn token_config(token: &Token) -> String {
     )
 }
 
-fn server_config(server: &OpenBao) -> String {
+pub(crate) fn server_config(server: &OpenBao) -> String {
     format!(
         "[vault]\nkind = \"transit\"\naddress = \"{}\"\ntoken_file = \"{}\"\n",
         server.address,

@@ -9,6 +9,7 @@ mod incarnations;
 mod interrupted;
 mod key_change;
 mod lost_group;
+mod lost_keys;
 mod minio;
 mod missing_destination;
 mod outage;
@@ -18,6 +19,7 @@ mod replicas;
 mod revocation;
 mod scheduled;
 mod shared_destination;
+mod vault_copies;
 mod volume;
 pub(crate) mod world;
 

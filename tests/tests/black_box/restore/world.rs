@@ -406,7 +406,7 @@ fn free_addresses() -> [String; 3] {
 }
 
 /// Writes a node's certificate and key, and returns the SHA-256 of its public key.
-fn issue(tls: &Path, id: u64, uri: &str) -> String {
+pub(super) fn issue(tls: &Path, id: u64, uri: &str) -> String {
     let read = |name: &str| fs::read_to_string(tls.join(name)).unwrap();
     let authority = KeyPair::from_pem(&read("ca.key")).unwrap();
     let authority = Issuer::from_ca_cert_pem(&read("ca.pem"), authority).unwrap();

@@ -139,6 +139,16 @@ impl Cluster {
                 "must have 1 to 64 printable ASCII characters without quotes and backslashes",
             ));
         }
+        let row = self
+            .control()
+            .with_view(|view| control::vault_copy(view, NodeId(request.node_id)))??;
+        if kind != EvidenceKind::VaultReset && row.is_some_and(|row| row.copy.is_some()) {
+            return Err(ApiError::invalid(
+                "kind",
+                "must be vault-reset: backups have copies of this node's vault, so its shares exist until its keys are \
+                 gone from the key server or token",
+            ));
+        }
         let decommission = Decommission {
             node: NodeId(request.node_id),
             evidence,

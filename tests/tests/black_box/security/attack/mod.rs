@@ -10,7 +10,7 @@ pub(crate) mod removed;
 use std::path::{Path, PathBuf};
 
 use eunoe_attack::args::Args;
-use eunoe_attack::{Report, Tally};
+use eunoe_attack::{KeyBackends, Report, Tally};
 use eunoe_tests::cluster::Cluster;
 use eunoe_tests::forensics::copy_dir;
 use tempfile::TempDir;
@@ -72,6 +72,7 @@ fn attack(copies: &[&Copies], vaults: &[PathBuf], memory_dumps: &[PathBuf]) -> R
         file: Vec::new(),
         vault: vaults.to_vec(),
         memory: memory_dumps.to_vec(),
+        key_backends: KeyBackends::default(),
         without_vaults: true,
         plaintexts: true,
         page_trials: PAGE_TRIALS,
@@ -87,7 +88,7 @@ fn attack(copies: &[&Copies], vaults: &[PathBuf], memory_dumps: &[PathBuf]) -> R
 }
 
 /// Whether any of a person's messages, or their name, was recovered.
-fn is_read(report: &Report, name: &str) -> bool {
+pub(crate) fn is_read(report: &Report, name: &str) -> bool {
     let prefix = format!("{name} wrote ");
     let mut texts = report.texts.iter();
     texts.any(|text| text.text.starts_with(&prefix) || text.text == format!("visitor/{name}"))
