@@ -158,6 +158,33 @@ tests:
             exp_annotations:
               summary: "Node 2 has not attested the destruction of an old root key. Erasures from that time cannot reach grade FULL."
 
+  # The brake holds one erasure and then 40, until a DPO decides. One node lags, and all raise only one alert.
+  - interval: 1m
+    input_series:
+      - series: 'eunoe_erasures_braked{job="eunoe", instance="one"}'
+        values: '0 0 1 40 40 0 0'
+      - series: 'eunoe_erasures_braked{job="eunoe", instance="two"}'
+        values: '0 0 0 40 40 0 0'
+    alert_rule_test:
+      - alertname: EunoeErasuresBraked
+        eval_time: 1m
+        exp_alerts: []
+      - alertname: EunoeErasuresBraked
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: eunoe, severity: critical}
+            exp_annotations:
+              summary: "Erasures beyond their tenant's budget are waiting (1). Their keys are destroyed for good when their hold ends, unless a DPO cancels them."
+      - alertname: EunoeErasuresBraked
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {job: eunoe, severity: critical}
+            exp_annotations:
+              summary: "Erasures beyond their tenant's budget are waiting (40). Their keys are destroyed for good when their hold ends, unless a DPO cancels them."
+      - alertname: EunoeErasuresBraked
+        eval_time: 5m
+        exp_alerts: []
+
   # A node returns from a snapshot, and is removed later.
   - interval: 1m
     input_series:

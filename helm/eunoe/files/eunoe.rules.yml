@@ -109,6 +109,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "An erasure has been FENCED for over an hour without being re-keyed."
+      # No `for`: the count is exact, and the hold is all the time there is to cancel.
+      - alert: EunoeErasuresBraked
+        expr: max by (job) (eunoe_erasures_braked) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Erasures beyond their tenant's budget are waiting ({{ $value }}). Their keys are destroyed for good when their hold ends, unless a DPO cancels them."
       - alert: EunoeRetentionOverdue
         expr: max by (job) (eunoe_retention_overdue_seconds) > 3600
         for: 10m
