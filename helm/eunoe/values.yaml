@@ -7,6 +7,12 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
+# Turns on all recommended protections: a tenant needs a policy, mass erasures are braked, and each data group gets
+# three replicas, which cannot be undone. The jobs promote only as many voters as there are replicas, so a further node
+# is a spare. Needs three nodes, retained volumes (see `storage`), and `interval_s` in the `[backup]` table of `config`.
+# A change restarts the nodes.
+recommended: false
+
 # The permanent identity of the data: 32 hexadecimal digits. If it is empty, the first install chooses one.
 realm: ""
 
@@ -22,7 +28,8 @@ nodes: []
 
 # Stores each data group on only some nodes, so that more nodes add capacity. It cannot be turned off again.
 replicas:
-  # 3 or 5. With null, the chart changes nothing: at first, every node stores every group.
+  # 3 or 5. With null, the chart changes nothing: at first, every node stores every group, or with
+  # `recommended` three nodes do.
   count: null
   # `facility` or `place`. null keeps the cluster's choice, at first `facility`.
   failureDomain: null
@@ -172,6 +179,7 @@ storage:
   size: 100Gi
   # Checks whether the volumes outlive their claims, for the install notes and `eunoe doctor`. Helm then needs
   # permission to get PersistentVolumes, and to get and list StorageClasses. A new result restarts the nodes.
+  # `recommended` turns it on unless `retained` is set.
   checkRetention: false
   # Your own answer, true or false, if the check is off or finds none, as under Argo CD. It changes no volume.
   retained: null

@@ -102,6 +102,27 @@ def release(region: str = "europe-west3", **values: Any) -> Object:
     return {"ConfigMap/chats": config, "Node/m": {"metadata": {"labels": {REGION: region}}}, **pods}
 
 
+def storage_class(policy: str | None, is_default: bool = True, year: int = 2026) -> Object:
+    metadata = {
+        "annotations": {"storageclass.kubernetes.io/is-default-class": str(is_default).lower()},
+        "creationTimestamp": f"{year}-01-01T00:00:00Z",
+    }
+    return {"metadata": metadata} | ({"reclaimPolicy": policy} if policy else {})
+
+
+def classes(*items: Object) -> Object:
+    return {"StorageClass/": {"items": items}}
+
+
+def bound(*policies: str) -> Object:
+    """The claims and volumes of the first nodes."""
+    live: Object = {}
+    for number, policy in enumerate(policies, 1):
+        live[f"PersistentVolumeClaim/data-chats-{number}-0"] = {"spec": {"volumeName": f"v{number}"}}
+        live[f"PersistentVolume/v{number}"] = {"spec": {"persistentVolumeReclaimPolicy": policy}}
+    return live
+
+
 class ChartTest(unittest.TestCase):
     def refuses(self, message: str, live: Object | None = None, **values: Any) -> None:
         with self.assertRaisesRegex(Refused, message):

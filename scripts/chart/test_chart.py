@@ -12,6 +12,8 @@ from rendering import (
     REQUIRED,
     ChartTest,
     Object,
+    bound,
+    classes,
     helm,
     install_notes,
     jobs_input,
@@ -19,6 +21,7 @@ from rendering import (
     pod,
     release,
     render,
+    storage_class,
     terms,
 )
 
@@ -63,6 +66,7 @@ class Chart(ChartTest):
         absent: Object = dict.fromkeys(["residency", "hooks", "service", "serviceAccount", "affinity", "grafana"])
         absent |= dict.fromkeys(["automation", "certManager", "clients", "backup", "restore", "lostNodes"])
         absent |= dict.fromkeys(["replicas", "leaderSite", "console", "identity", "extraEnv", "podAnnotations"])
+        absent["recommended"] = None
         absent["storage"] = dict.fromkeys(["checkRetention", "retained"])
         objects = render(release(), **absent)
         self.assertEqual(pod(objects), pod(render()))
@@ -333,27 +337,6 @@ class Chart(ChartTest):
 def retention(live: Object | None = None, **storage: Any) -> Any:
     (variable,) = pod(render(live, storage={"checkRetention": True} | storage))["containers"][0]["env"]
     return variable["value"]
-
-
-def storage_class(policy: str | None, is_default: bool = True, year: int = 2026) -> Object:
-    metadata = {
-        "annotations": {"storageclass.kubernetes.io/is-default-class": str(is_default).lower()},
-        "creationTimestamp": f"{year}-01-01T00:00:00Z",
-    }
-    return {"metadata": metadata} | ({"reclaimPolicy": policy} if policy else {})
-
-
-def classes(*items: Object) -> Object:
-    return {"StorageClass/": {"items": items}}
-
-
-def bound(*policies: str) -> Object:
-    """The claims and volumes of the first nodes."""
-    live: Object = {}
-    for number, policy in enumerate(policies, 1):
-        live[f"PersistentVolumeClaim/data-chats-{number}-0"] = {"spec": {"volumeName": f"v{number}"}}
-        live[f"PersistentVolume/v{number}"] = {"spec": {"persistentVolumeReclaimPolicy": policy}}
-    return live
 
 
 class Retention(ChartTest):

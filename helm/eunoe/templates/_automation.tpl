@@ -58,6 +58,7 @@ argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
 {{- $_ := set $release "operatorKeyGeneration" ($automation.operatorKeyGeneration | default 0) }}
 {{- with (.Values.certManager).trustBundle }}{{ $_ := set $release "trustBundle" . }}{{ end }}
 {{- if (.Values.replicas).count }}{{ $_ := set $release "replicas" .Values.replicas }}{{ end }}
+{{- if .Values.recommended }}{{ $_ := set $release "recommended" true }}{{ end }}
 {{- if kindIs "string" .Values.leaderSite }}{{ $_ := set $release "leaderSite" .Values.leaderSite }}{{ end }}
 {{- $_ := set $release "storageSize" .Values.storage.size }}
 {{- $_ := set $release "stepTimeoutSeconds" ($automation.stepTimeoutSeconds | default 240) }}

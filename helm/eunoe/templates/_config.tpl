@@ -29,6 +29,9 @@ nodes of a restore list only themselves. `eunoe kubernetes configure` adds a rea
     {{- with $.Values.dataGroups }}
     data_groups = {{ . }}
     {{- end }}
+    {{- if $.Values.recommended }}
+    recommended = true
+    {{- end }}
 
     [listen]
     client = "0.0.0.0:7400"

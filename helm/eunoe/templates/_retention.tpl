@@ -16,27 +16,37 @@
 {{- if $class }}{{ $class.reclaimPolicy | default "Delete" }}{{ end }}
 {{- end }}
 
-{{/* The reclaim policy that a node's volume has or will get, if it is known. Arguments: (list $ node). */}}
-{{- define "eunoe.reclaimPolicy" -}}
+{{/*
+As JSON, the reclaim `policy` that a node's volume has or will get, or "" if it is unknown, and the name of the `volume`
+if it exists. Arguments: (list $ node).
+*/}}
+{{- define "eunoe.reclaim" -}}
 {{- $root := index . 0 }}
 {{- $name := printf "data-%s-0" (include "eunoe.node" .) }}
 {{- $claim := include "eunoe.lookup" (list "PersistentVolumeClaim" $root.Release.Namespace $name) | fromJson }}
+{{- $volumeName := dig "spec" "volumeName" "" $claim }}
 {{- $volume := dict }}
-{{- with dig "spec" "volumeName" "" $claim }}
+{{- with $volumeName }}
   {{- $volume = include "eunoe.lookup" (list "PersistentVolume" "" .) | fromJson }}
 {{- end }}
 {{- if $volume }}
-  {{- $volume.spec.persistentVolumeReclaimPolicy }}
+  {{- dict "policy" ($volume.spec.persistentVolumeReclaimPolicy | default "") "volume" $volumeName | toJson }}
 {{- else }}
-  {{- include "eunoe.classPolicy" (dig "spec" "storageClassName" "" $claim | default $root.Values.storage.className | default "") }}
+  {{- $class := dig "spec" "storageClassName" "" $claim | default $root.Values.storage.className | default "" }}
+  {{- dict "policy" (include "eunoe.classPolicy" $class) | toJson }}
 {{- end }}
+{{- end }}
+
+{{/* "true" if the reclaim policies are read. `recommended` needs an answer, so it asks unless the user gave one. */}}
+{{- define "eunoe.checksRetention" -}}
+{{ if or .Values.storage.checkRetention (and .Values.recommended (not (kindIs "bool" .Values.storage.retained))) }}true{{ end }}
 {{- end }}
 
 {{/* `retained` if all nodes' volumes outlive their claims, `deleted` if one does not, and otherwise `unchecked`. */}}
 {{- define "eunoe.retention" -}}
 {{- $policies := list }}
-{{- if .Values.storage.checkRetention }}
-  {{- range .Values.nodes }}{{ $policies = append $policies (include "eunoe.reclaimPolicy" (list $ .)) }}{{ end }}
+{{- if include "eunoe.checksRetention" . }}
+  {{- range .Values.nodes }}{{ $policies = append $policies (include "eunoe.reclaim" (list $ .) | fromJson).policy }}{{ end }}
 {{- end }}
 {{- if without $policies "Retain" "" }}deleted
 {{- else if and $policies (not (has "" $policies)) }}retained
@@ -44,12 +54,20 @@
 {{- else }}unchecked{{ end }}
 {{- end }}
 
-{{/* "true" if `config` has `vault_copies = true` in `[backup]`. An older Helm has no parser for TOML. */}}
-{{- define "eunoe.copiesVaults" -}}
+{{/*
+"true" if `config` sets a key in `[backup]`. An older Helm has no parser for TOML. Arguments: (list $ key pattern), where
+the pattern must match the start of the value.
+*/}}
+{{- define "eunoe.backupHas" -}}
+{{- $setting := printf `^\s*["']?%s["']?\s*=\s*%s` (index . 1) (index . 2) }}
 {{- $inBackup := false }}
-{{- range splitList "\n" (.Values.config | default "") }}
+{{- range splitList "\n" ((index . 0).Values.config | default "") }}
   {{- if regexMatch `^\s*\[` . }}
     {{- $inBackup = regexMatch `^\s*\[\s*["']?backup["']?\s*\]` . }}
-  {{- else if and $inBackup (regexMatch `^\s*["']?vault_copies["']?\s*=\s*true\b` .) }}true{{ end }}
+  {{- else if and $inBackup (regexMatch $setting .) }}true{{ end }}
 {{- end }}
+{{- end }}
+
+{{- define "eunoe.copiesVaults" -}}
+{{ include "eunoe.backupHas" (list . "vault_copies" `true\b`) }}
 {{- end }}

@@ -21,7 +21,7 @@ spec:
       labels: {{- include "eunoe.labels" $ | nindent 8 }}
         eunoe/node: {{ .id | quote }}
         # Makes the pod outdated when the configuration changes. A change of members needs no restart.
-        eunoe/config: {{ print ($.Values.config | default "") (include "eunoe.grantTables" $) | sha256sum | trunc 16 | quote }}
+        eunoe/config: {{ print ($.Values.config | default "") (include "eunoe.grantTables" $) (empty $.Values.recommended | ternary "" "recommended") | sha256sum | trunc 16 | quote }}
         {{- if ($.Values.certManager).trustBundle }}
         # A restart ensures that all nodes have completed one stage of replacing the authority before the next.
         eunoe/trust: {{ toJson $.Values.certManager | sha256sum | trunc 16 | quote }}
