@@ -207,7 +207,10 @@ class Release:
         check(members == planned, f"the members are {members}, instead of {planned}")
         voters = [node["id"] for node in status["nodes"] if node["state"] == "VOTER"]
         replicas = self.state["values"].get("replicas", {}).get("count")
-        wanted = min(len(planned), 5 if replicas else 7)
+        if self.state["values"].get("recommended"):
+            wanted = replicas = replicas or 3
+        else:
+            wanted = min(len(planned), 5 if replicas else 7)
         check(len(voters) == wanted, f"the voters are {voters}, but {wanted} are expected")
         for group in status["groups"]:
             found = sorted(group["voters"])
