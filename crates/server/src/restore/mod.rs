@@ -196,12 +196,12 @@ async fn start(
         material,
     };
     target.start(config)?;
-    let prepared = prepare_node(&context, sets).await.map_err(|error| match error {
-        RestoreError::TooFewShares { needed, present, .. } if options.uses_vault_copies => {
-            RestoreError::TooFewCopies { needed, present }
+    let prepared = match prepare_node(&context, sets).await {
+        Err(RestoreError::TooFewShares { needed, present, .. }) if options.uses_vault_copies => {
+            Err(RestoreError::TooFewCopies { needed, present })
         }
-        error => error,
-    });
+        other => other,
+    };
     if prepared.is_err()
         && let Err(error) = target.clear(config)
     {

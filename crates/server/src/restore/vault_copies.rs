@@ -71,10 +71,10 @@ impl CopiedVault {
             }
         };
         let result = opened.and_then(|vault| vault.as_ref().map(operation).transpose());
-        result.map_err(|error| match error {
-            VaultError::Claimed(rival) => RestoreError::OtherRestore(rival),
-            error => RestoreError::OldVault(self.node, error),
-        })
+        if let Err(VaultError::Claimed(rival)) = result {
+            return Err(RestoreError::OtherRestore(rival));
+        }
+        result.map_err(|error| RestoreError::OldVault(self.node, error))
     }
 
     /// The slots whose keys exist. Without any, this may be the wrong server or token.

@@ -9,12 +9,12 @@ use super::backups::backup;
 use super::group::Group;
 
 fn copies(group: &Group) -> VaultCopies {
-    VaultCopies::read(&group.rows).unwrap()
+    VaultCopies::read(&group.rows).expect("the rows decode")
 }
 
 fn current_root(group: &Group) -> (u64, u32) {
     let now = group.epoch();
-    (now.epoch, now.attempt.try_into().unwrap())
+    (now.epoch, now.attempt.try_into().expect("few attempts"))
 }
 
 fn report(group: &mut Group, node: u64, root: Option<(u64, u32)>) -> Reply {
@@ -30,8 +30,12 @@ fn offer(group: &mut Group, node: u64) {
 
 /// Records an export that has every entry so far.
 fn export(group: &mut Group) {
-    let rows = (1..=3).filter_map(|node| control::vault_copy(&group.rows, NodeId(node)).unwrap());
-    let index = rows.map(|row| row.index).max().unwrap();
+    let rows =
+        (1..=3).filter_map(|node| control::vault_copy(&group.rows, NodeId(node)).expect("the row decodes"));
+    let index = rows
+        .map(|row| row.index)
+        .max()
+        .expect("a node has offered a copy");
     let set = backup(BackupSetKind::Keys, group.epoch().epoch, index);
     assert_eq!(group.propose(&Command::RecordBackup(set)), Reply::Done);
 }
