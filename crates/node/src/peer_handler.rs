@@ -28,10 +28,11 @@ use eunoe_crypto::SecretBytes;
 use eunoe_desk::search_index::Indexer;
 use eunoe_evidence::SignedCheckpoint;
 use eunoe_proto::peer::{
-    AwaitAppliedRequest, AwaitAppliedResponse, CosignRequest, CosignResponse, DescribeReplicasResponse,
-    FindCandidatesRequest, FindCandidatesResponse, FlushLedgerRequest, FlushLedgerResponse, FollowRequest,
-    FollowResponse, MeasureUsageRequest, MeasureUsageResponse, QueryRequest, QueryResponse,
-    ReportRollbackRequest, ReportRollbackResponse, UploadPartRequest, UploadPartResponse,
+    AwaitAppliedRequest, AwaitAppliedResponse, ConfirmDepartureRequest, ConfirmDepartureResponse,
+    CosignRequest, CosignResponse, DescribeReplicasResponse, FindCandidatesRequest, FindCandidatesResponse,
+    FlushLedgerRequest, FlushLedgerResponse, FollowRequest, FollowResponse, MeasureUsageRequest,
+    MeasureUsageResponse, QueryRequest, QueryResponse, ReportRollbackRequest, ReportRollbackResponse,
+    UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::{GroupHandle, ProposeError, Turn};
 use eunoe_types::{BootId, ConversationId, Fault, GroupId, NodeId};
@@ -164,6 +165,15 @@ impl PlainHandler for Handler {
     async fn flush_ledger(&self, _: NodeId, _: FlushLedgerRequest) -> Option<FlushLedgerResponse> {
         let is_stored = self.ledger.flushed_with_counts().await;
         is_stored.then_some(FlushLedgerResponse {})
+    }
+
+    async fn confirm_departure(
+        &self,
+        from: NodeId,
+        _: ConfirmDepartureRequest,
+    ) -> Option<ConfirmDepartureResponse> {
+        let is_confirmed = retire::confirms_departure(&self.shared, from).await;
+        is_confirmed.then_some(ConfirmDepartureResponse {})
     }
 
     async fn report_rollback(

@@ -68,6 +68,7 @@ fn required_sender(command: &Command<'_>) -> Option<NodeId> {
         Command::RegisterKeys(report) => Some(report.node),
         Command::AttestPurged(report) | Command::AttestPurgedInRound(_, report) => Some(report.node),
         Command::StartPurgeRound(node) | Command::ReportDestination(node, _) => Some(*node),
+        Command::ReportVaultCopy(report) => Some(report.node),
         Command::AttestRoundTrips(report) => Some(report.node),
         Command::ApproveNode(report) => Some(report.node),
         Command::TlsKey(KeyCommand::Adopt(report)) => Some(report.node),

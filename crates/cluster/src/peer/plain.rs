@@ -29,6 +29,10 @@ macro_rules! plain_peer_calls {
             flush_ledger(FlushLedgerRequest) -> FlushLedgerResponse,
                 else "the ledger was not stored in time";
 
+            /// Confirms that the caller is leaving, and that no root needs its share.
+            confirm_departure(ConfirmDepartureRequest) -> ConfirmDepartureResponse,
+                else "the caller's departure is not confirmed";
+
             /// Checks the report of a rolled-back node, and returns whether that node is quarantined.
             report_rollback(ReportRollbackRequest) -> ReportRollbackResponse,
                 else "the report cannot be checked yet";

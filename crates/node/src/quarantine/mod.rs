@@ -1,5 +1,6 @@
 //! Keeps a node whose disk lost acknowledged entries from ever voting again (ADR 0043).
 
+mod attestation;
 mod receive;
 mod rollbacks;
 mod send;

@@ -7,7 +7,7 @@ use eunoe_proto::peer::ReportRollbackRequest as Report;
 use eunoe_raft::GroupHandle;
 use eunoe_types::{GroupId, NodeId};
 
-use super::{Rollbacks, store};
+use super::{Rollbacks, attestation, store};
 
 /// A rolled-back node may not know that its leader has become a voter.
 fn votes_or_leads(group: &GroupHandle, node: NodeId) -> bool {
@@ -27,7 +27,8 @@ pub(crate) async fn receive(
     let Ok(groups) = shared.groups() else {
         return is_known.then_some(true);
     };
-    let is_from_voter = votes_or_leads(groups.control(), from);
+    let is_suspended = shared.directory.get(from).is_some_and(|entry| entry.suspended);
+    let is_from_voter = votes_or_leads(groups.control(), from) && !is_suspended;
     let is_own = node == shared.config.node_id;
     let is_accepted = match groups.get(GroupId(report.group)) {
         _ if is_known => true,
@@ -38,15 +39,11 @@ pub(crate) async fn receive(
         Some(_) | None => false,
     };
     if is_accepted {
+        let attested = attestation::own_epoch(&shared.signer, &report.attestation).filter(|_| is_own);
         let report = Report {
             node_id: node.0,
             quarantined: true,
-            // Otherwise the key of a learner could empty a vault.
-            attested_epoch: if is_own && is_from_voter {
-                report.attested_epoch
-            } else {
-                0
-            },
+            attested_epoch: attested.unwrap_or_default(),
             ..Report::default()
         };
         store(shared, rollbacks, report)

@@ -129,6 +129,7 @@ mod tests {
             group: 3,
             entry: vec![9].into(),
             attested_epoch: 7,
+            attestation: Default::default(),
         };
         let reports = Reports::from([(NodeId(2), report)]);
         let content = encode(&reports);

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::node_error::NodeError;
-use eunoe_core::control;
+use eunoe_core::{StateView, control};
 use eunoe_proto::peer::ReportRollbackRequest as Report;
-use eunoe_types::{GroupId, NodeId};
+use eunoe_types::{Fault, GroupId, NodeId};
 use futures::future::{join_all, try_join_all};
 use tokio::time::sleep;
 
-use super::{Rollbacks, store};
+use super::{Rollbacks, attestation, store};
 
 /// Shorter than an election, in which the rolled-back node could otherwise vote.
 const FINDING_INTERVAL: Duration = Duration::from_millis(250);
@@ -20,14 +20,18 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A report on `node` with its attestation. If that cannot be read, the node destroys no share.
 fn report_on(shared: &NodeContext, node: NodeId) -> Report {
-    let read =
-        |group: eunoe_raft::GroupHandle| group.with_view(|view| control::holder(view, node)).ok()?.ok()?;
+    let read = |view: &dyn StateView| {
+        let epoch = control::holder(view, node)?.map_or(0, |holder| holder.share);
+        Ok::<_, Fault>((epoch, attestation::find(view, node, epoch)?.unwrap_or_default()))
+    };
+    let control = shared.group(GroupId::CONTROL);
+    let (attested_epoch, attestation) = control
+        .and_then(|it| it.with_view(read).ok()?.ok())
+        .unwrap_or_default();
     Report {
         node_id: node.0,
-        attested_epoch: shared
-            .group(GroupId::CONTROL)
-            .and_then(read)
-            .map_or(0, |holder| holder.share),
+        attested_epoch,
+        attestation: attestation.into(),
         ..Report::default()
     }
 }

@@ -440,7 +440,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
     }
 
     async fn retire(&self, request: Request<RetireRequest>) -> Result<Response<RetireResponse>, Status> {
-        if self.handler.retire(self.full_node(&request)?.node).await {
+        if self.handler.retire(self.authorise_change(&request)?).await {
             Ok(Response::new(RetireResponse {}))
         } else {
             Err(Status::aborted(

@@ -20,10 +20,11 @@ use eunoe_core::placement::Policy;
 use eunoe_crypto::SecretBytes;
 use eunoe_evidence::{Attester, Statement};
 use eunoe_proto::peer::{
-    AwaitAppliedRequest, AwaitAppliedResponse, CosignRequest, CosignResponse, DescribeReplicasResponse,
-    FindCandidatesRequest, FindCandidatesResponse, FlushLedgerRequest, FlushLedgerResponse, FollowRequest,
-    FollowResponse, MeasureUsageRequest, MeasureUsageResponse, QueryRequest, QueryResponse,
-    ReportRollbackRequest, ReportRollbackResponse, UploadPartRequest, UploadPartResponse,
+    AwaitAppliedRequest, AwaitAppliedResponse, ConfirmDepartureRequest, ConfirmDepartureResponse,
+    CosignRequest, CosignResponse, DescribeReplicasResponse, FindCandidatesRequest, FindCandidatesResponse,
+    FlushLedgerRequest, FlushLedgerResponse, FollowRequest, FollowResponse, MeasureUsageRequest,
+    MeasureUsageResponse, QueryRequest, QueryResponse, ReportRollbackRequest, ReportRollbackResponse,
+    UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::{CallKind, Channel, PeerTransport as _, ServeError, Target, TransportError};
 use eunoe_server::peer::{GrpcTransport, PeerClient, PeerLinks, PeerServer};
@@ -217,6 +218,14 @@ impl PlainHandler for Handler {
 
     async fn flush_ledger(&self, _: NodeId, _: FlushLedgerRequest) -> Option<FlushLedgerResponse> {
         Some(FlushLedgerResponse {})
+    }
+
+    async fn confirm_departure(
+        &self,
+        _: NodeId,
+        _: ConfirmDepartureRequest,
+    ) -> Option<ConfirmDepartureResponse> {
+        None
     }
 
     async fn report_rollback(

@@ -15,7 +15,7 @@ use crate::restore::world::NewNode;
 const LEARNER: u64 = 6;
 const HOLDER: u64 = 7;
 
-fn caller(cluster: &Cluster, node: u64) -> Caller {
+pub(super) fn caller(cluster: &Cluster, node: u64) -> Caller {
     let tls = cluster.dir().join("tls");
     Caller {
         identity: Some(Identity::of_cluster(&tls, &format!("node-{node}"))),
