@@ -35,8 +35,10 @@ fault, a `google.rpc.BadRequest` detail names it. The `ErrorInfo` has two metada
 In a message, … stands for a value that the node fills in."""
 VARIES = "*Depends on the cause.*"
 LITERAL = re.compile(r'"([A-Z][A-Z0-9_]+)"')
-# Environment variables, placeholders in help, and the names of gRPC's own codes.
-NOT_A_REASON = re.compile(r'(?:env!\(|value_name = |trim_start_matches\(|\bCode::\w+ => )"\w+"$|"EUNOE_\w+"$')
+# Environment variables, placeholders in help, the names of gRPC's own codes, and the reason of an audit event.
+NOT_A_REASON = re.compile(
+    r'(?:env!\(|value_name = |trim_start_matches\(|\bCode::\w+ => |const BRAKED: &str = )"\w+"$|"EUNOE_\w+"$'
+)
 CODE = r"\w*Code::(\w+)"
 
 

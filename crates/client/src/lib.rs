@@ -30,6 +30,7 @@ mod attachments;
 mod audit;
 mod backup;
 mod batch;
+mod brake;
 mod calls;
 mod certificate;
 mod channels;
@@ -60,6 +61,7 @@ mod versions;
 
 pub use attachments::Download;
 pub use audit::Audit;
+pub use brake::BrakeOutcome;
 pub use client::Client;
 pub use cluster::Cluster;
 pub use context::{ClientCertificate, Context, Pem, Timeouts, Token};
@@ -157,8 +159,9 @@ pub mod desk_types {
 pub mod erasure_types {
     pub use eunoe_proto::erasure::request_erasure_request::Target;
     pub use eunoe_proto::erasure::{
-        Erasure, ErasureGrade, ErasureKind, ErasureReason, ErasureState, GetReceiptResponse,
-        ListErasuresResponse, RequestErasureRequest,
+        BrakeDecision, DecideBrakedErasuresRequest, Erasure, ErasureBrake, ErasureGrade, ErasureKind,
+        ErasureReason, ErasureState, GetErasureBrakeResponse, GetReceiptResponse, ListErasuresResponse,
+        RequestErasureRequest,
     };
 }
 

@@ -11,8 +11,8 @@ use crate::layout::{
     UNKNOWN, VERIFY,
 };
 use crate::pages::{
-    breach, breaches, case, cases, cluster, erasure, erasures, holds, overview, people, person, record, undo,
-    verifier,
+    brake, breach, breaches, case, cases, cluster, erasure, erasures, holds, overview, people, person,
+    record, undo, verifier,
 };
 use crate::problem::Problem;
 use crate::reply::{Handler, Reply, handler};
@@ -53,6 +53,7 @@ fn page<'a>(visit: &'a Visit, path: &str) -> (&'static Page, Handler<'a>) {
         "/erasures" => (&ERASURES, handler(erasures::page(global, query))),
         "/erasure" => (&ERASURES, handler(erasure::page(visit))),
         "/cancel" => (&ERASURES, handler(undo::preview_cancel(visit))),
+        "/brake" => (&ERASURES, handler(brake::page(visit))),
         "/receipt" => (&ERASURES, handler(erasure::receipt_file(visit))),
         "/annex" => (&ERASURES, handler(erasure::annex_file(visit))),
         "/holds" => (&HOLDS, handler(holds::page(visit))),
@@ -90,6 +91,8 @@ fn action<'a>(visit: &'a Visit, path: &str) -> Option<(&'static Page, Handler<'a
         "/close" => (&CASE, handler(case::actions::close(visit))),
         "/waive" => (&ERASURES, handler(erasure::waive(visit))),
         "/cancel" => (&ERASURES, handler(undo::cancel(visit))),
+        "/count-braked" => (&ERASURES, handler(brake::preview(visit))),
+        "/decide-braked" => (&ERASURES, handler(brake::decide(visit))),
         "/place-hold" => (&HOLDS, handler(holds::place(visit))),
         "/release" => (&HOLDS, handler(undo::release(visit))),
         "/open-breach" => (&BREACH, handler(breach::open(visit))),

@@ -180,6 +180,8 @@ capabilities! {
         JobsUnderFence,
         /// The control group stores copies of vaults whose keys are in a key server or a token.
         VaultCopies,
+        /// Erasures beyond a tenant's budget get a hold.
+        ErasureBrake,
     }
 }
 

@@ -255,6 +255,14 @@ pub(crate) const AUDIT_HEAD: u8 = 0xaa;
 pub(crate) const LEADER_CHOICE: u8 = 0xab;
 /// Control group: the last copy of each node's vault.
 pub(crate) const VAULT_COPY: u8 = 0xac;
+/// Control group: the brake on mass erasure, by tenant.
+pub(crate) const BRAKE: u8 = 0xad;
+/// Control group: how much of its budget of erasures a tenant has used.
+pub(crate) const BRAKE_USE: u8 = 0xae;
+/// Control group: the erasures that the brake holds, by tenant and number.
+pub(crate) const BRAKED: u8 = 0xaf;
+/// Control group: how often a hold was shortened. It has one row.
+pub(crate) const HOLDS_SHORTENED: u8 = 0xb0;
 
 /// Builds a key of `table` from its parts.
 pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {

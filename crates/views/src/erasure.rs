@@ -104,6 +104,9 @@ pub(crate) fn erasure_json(erasure: &Erasure) -> Map<String, Value> {
         insert("epoch", epoch.into());
     }
     insert("commitment", hex(&erasure.commitment).into());
+    if erasure.braked {
+        insert("braked", true.into());
+    }
     insert_time(&mut object, "requested_at_ms", erasure.request_time.as_ref());
     insert_time(&mut object, "fenced_at_ms", erasure.fence_time.as_ref());
     insert_time(&mut object, "hold_ends_at_ms", erasure.hold_end_time.as_ref());
@@ -136,6 +139,9 @@ pub fn erasure_text(erasure: &Erasure) -> String {
         .map(|grade| format!(" ({grade})"))
         .unwrap_or_default();
     let held = match (erasure.state(), &erasure.hold_end_time) {
+        (ErasureState::Fenced, Some(end)) if erasure.braked => {
+            format!(", beyond the tenant's budget, so held until {end} unless a DPO releases it")
+        }
         (ErasureState::Fenced, Some(end)) => format!(", held until {end}"),
         _ => String::new(),
     };

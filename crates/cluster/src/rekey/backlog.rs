@@ -14,7 +14,11 @@ pub(super) struct FenceTimers {
     first_seen: BTreeMap<u64, Instant>,
     /// Erasures on hold, with the log indexes of their fences, ordered by when the hold ends.
     holds: BTreeSet<(Instant, HeldErasure)>,
+    /// The same, by erasure.
+    ends: BTreeMap<HeldErasure, Instant>,
     last_hold: Option<HeldErasure>,
+    /// How many holds had been shortened when they were read.
+    shortened: u64,
 }
 
 /// The present by both clocks that can end a wait.
@@ -36,7 +40,9 @@ impl FenceTimers {
             period,
             first_seen: BTreeMap::new(),
             holds: BTreeSet::new(),
+            ends: BTreeMap::new(),
             last_hold: None,
+            shortened: 0,
         }
     }
 
@@ -46,8 +52,18 @@ impl FenceTimers {
     pub(crate) fn hold(&mut self, held: HeldErasure, fenced: TimeMs, hold_s: u32, now: Now) {
         let by_clocks = Duration::from_millis(now.time.0.saturating_sub(fenced.0));
         let left = Duration::from_secs(hold_s.into()).saturating_sub(by_clocks);
-        self.holds.insert((now.instant + left, held));
+        let end = self.ends.entry(held).or_insert(now.instant + left);
+        self.holds.remove(&(*end, held));
+        *end = (*end).min(now.instant + left);
+        self.holds.insert((*end, held));
         self.last_hold = Some(held);
+    }
+
+    /// Has all holds recorded again if one was shortened since they were read.
+    pub(crate) fn note_shortened(&mut self, count: u64) {
+        if std::mem::replace(&mut self.shortened, count) != count {
+            self.last_hold = None;
+        }
     }
 
     /// The most recently recorded hold. Holds are recorded in fence order.
@@ -63,8 +79,10 @@ impl FenceTimers {
 
     /// Removes erasures that are no longer on hold.
     pub(crate) fn remove_holds(&mut self, released: &BTreeSet<HeldErasure>) {
-        if !released.is_empty() {
-            self.holds.retain(|(_, known)| !released.contains(known));
+        for held in released {
+            if let Some(end) = self.ends.remove(held) {
+                self.holds.remove(&(end, *held));
+            }
         }
     }
 
@@ -131,6 +149,24 @@ mod tests {
         let now = at(TimeMs(DAY_MS + 60_000), start);
         assert!(timers.has_waited(7, fenced, now));
         assert!(!timers.has_waited(7, TimeMs(fenced.0 + 1), now));
+    }
+
+    #[test]
+    fn a_shortened_hold_is_read_again_and_expires_once() {
+        let today = TimeMs(DAY_MS);
+        let start = Instant::now();
+        let held = (7, ErasureId([1; 16]));
+        let mut timers = FenceTimers::new(PERIOD);
+        timers.hold(held, today, 600, at(today, start));
+        timers.note_shortened(0);
+        assert_eq!(timers.last_hold(), Some(&held));
+        timers.note_shortened(1);
+        assert_eq!(timers.last_hold(), None);
+        timers.hold(held, today, 60, at(today, start));
+        let after = |seconds| start + Duration::from_secs(seconds);
+        assert!(timers.expired_holds(after(59), 9).is_empty());
+        assert_eq!(timers.expired_holds(after(60), 9), [held]);
+        assert_eq!(timers.expired_holds(after(600), 9), [held]);
     }
 
     #[test]

@@ -24,6 +24,8 @@ pub(super) fn due(
     // Oldest first: erasures released from a hold are older and would otherwise starve behind a stream of new
     // ones.
     candidates.sort_unstable();
+    // An erasure whose hold was removed still has its timer.
+    candidates.dedup();
     waiting.observe(now.instant, candidates.iter().map(|(fence, _)| *fence));
     let mut is_due = false;
     let mut keys = Vec::new();
@@ -55,8 +57,9 @@ fn erasure_in_progress(view: &dyn StateView, id: &ErasureId) -> Result<ErasureRo
         .ok_or_else(|| Fault::broken("an erasure in progress is missing from the state"))
 }
 
-/// Loads the holds added since the last call.
+/// Loads the holds added or shortened since the last call.
 fn load_new_holds(view: &dyn StateView, waiting: &mut FenceTimers, now: Now) -> Result<(), Fault> {
+    waiting.note_shortened(control::holds_shortened(view)?);
     loop {
         let page = control::erasures_in_progress(view, Stage::Held, waiting.last_hold(), PAGE)?;
         for hold in &page {

@@ -137,6 +137,7 @@ metrics! {
         UNSEALED = ("eunoe_unsealed", Kind::Gauge, "1", [], "1 if the node holds the root, 0 if it is sealed; not reported by recovery holders");
         EPOCH = ("eunoe_root_epoch", Kind::Gauge, "1", [], "Epoch of the root that the node holds");
         LEASE_LEFT = ("eunoe_key_lease_left_seconds", Kind::Gauge, "s", [], "Time for which the node may still use its keys without renewing its lease");
+        ERASURES_BRAKED = ("eunoe_erasures_braked", Kind::Gauge, "1", [], "Erasures beyond their tenant's budget, which wait for their hold or for a DPO");
         OLDEST_FENCE = ("eunoe_oldest_fence_age_seconds", Kind::Gauge, "s", [], "Age of the oldest fenced erasure that is not yet re-keyed, \
              excluding those on hold; 0 if there is none");
         CASES_OVERDUE = ("eunoe_cases_overdue", Kind::Gauge, "1", [], "Open cases of data subjects whose deadline has passed, over all tenants");

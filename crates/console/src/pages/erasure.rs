@@ -135,6 +135,7 @@ pub(super) fn status(erasure: &Erasure) -> Markup {
     html! {
         (badge(tone, label))
         @if let Some(grade) = show::grade(erasure) { (aside(&format!("Grade: {}", grade.to_lowercase()))) }
+        @if erasure.braked { (aside("Held by the brake")) }
         @if erasure.awaits_export { (aside("Waits for the backup destination")) }
     }
 }

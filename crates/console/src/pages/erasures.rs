@@ -18,12 +18,14 @@ use crate::widgets::{Tone, aside, badge, card, code, table, text, time};
 pub(crate) async fn page(global: &Global, query: &Query) -> Result<Markup, Problem> {
     let client = ask(tenant_client_as(global, Role::Dpo)).await?;
     let erasures = client.erasures();
-    let (listed, recipients) = tokio::join!(
+    let (listed, brake, recipients) = tokio::join!(
         ask(erasures.page(ROWS.into(), &query.after)),
+        ask(client.erasure_brake()),
         ask(client.list_recipients(ListRecipientsRequest::default())),
     );
     let listed = listed?;
     Ok(html! {
+        @if let Some(notice) = brake.ok().as_ref().and_then(super::brake::notice) { (notice) }
         (card("Erasures, newest first", html! {
             (table(
                 &["Erasure", "Target", "Status", "Stages"],

@@ -1,5 +1,6 @@
 //! The content and the actions of each page. No page shows a message, an attachment or an attribute's value.
 
+pub(super) mod brake;
 pub(super) mod breach;
 pub(super) mod breaches;
 pub(super) mod case;

@@ -29,7 +29,7 @@ struct Task {
 /// Shows the list. `None` for a credential that has no tasks, and without a cluster, which the checks report.
 pub(super) async fn list(visit: &Visit) -> Option<Markup> {
     let client = visit.client().await.ok()?;
-    let (cases, breaches, holds, deferred) = tokio::join!(
+    let (cases, breaches, holds, deferred, brake) = tokio::join!(
         ask(client.list_cases(ListCasesRequest {
             page_size: (TASKS_MAX + 1).into(),
             ..Default::default()
@@ -37,6 +37,7 @@ pub(super) async fn list(visit: &Visit) -> Option<Markup> {
         ask(list_breaches(&client)),
         ask(client.list_holds(ListHoldsRequest::default())),
         deferred(&client),
+        ask(client.erasure_brake()),
     );
     let mut tasks = Vec::from_iter(cases.ok()?.cases.into_iter().map(|case| Task {
         due: case.due_time,
@@ -87,6 +88,12 @@ pub(super) async fn list(visit: &Visit) -> Option<Markup> {
         what: html! { "Deferred erasure that needs a decision" small { (deferred_target(&erasure)) } },
         href: "holds".to_owned(),
         action: "Decide",
+    }));
+    tasks.extend(brake.into_iter().filter(|it| it.waiting > 0).map(|brake| Task {
+        due: brake.first_hold_end_time,
+        what: html! { "Erasures that the brake holds: " (brake.waiting) },
+        href: "brake".to_owned(),
+        action: "Release or cancel",
     }));
     Some(show(tasks, problem, now))
 }

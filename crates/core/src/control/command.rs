@@ -10,6 +10,7 @@ use super::custody::attestation::{
 };
 use super::custody::row::{Process, RootCommitments, Sharing};
 use super::custody::share_keys::ShareKeys;
+use super::erasure::brake::BrakeCommand;
 use super::erasure::command::{CancelErasure, RequestErasure};
 use super::erasure::epoch_command::{Decommission, EpochChunk, ShareEpoch, StartEpoch, SwitchEpoch};
 use super::erasure::purge::AttestPurged;
@@ -191,6 +192,8 @@ pub enum Command<'a> {
     Audit(AuditCommand),
     /// Records where an operator wants the leaders.
     Leaders(LeaderCommand),
+    /// Sets the brake on mass erasure, or requests or releases erasures under it.
+    Brake(BrakeCommand),
 }
 
 variants! {
@@ -253,6 +256,7 @@ variants! {
         130 => Ledger(command),
         131 => Audit(command),
         140 => Leaders(command),
+        141 => Brake(command),
         // It has two tags.
         else CancelErasure(CancelErasure),
     }

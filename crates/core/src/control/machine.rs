@@ -6,7 +6,7 @@ use super::backup::apply::{rule, sets, vault_copies};
 use super::command::Command;
 use super::custody::apply::grant::grant;
 use super::custody::apply::{holder, node_keys, rotation, seal, share_keys};
-use super::erasure::apply::{cancel, drop_keys, epoch, fence, purge};
+use super::erasure::apply::{brake, cancel, drop_keys, epoch, fence, purge};
 use super::genesis::apply_genesis;
 use super::keys::apply::create::create_keys;
 use super::keys::apply::pages::stage_pages;
@@ -87,6 +87,7 @@ impl Machine for ControlMachine {
             Command::Replicas(change) => replicas::apply::apply(txn, change)?,
             Command::Ledger(change) => ledger::apply::apply(txn, *change)?,
             Command::Audit(change) => audit::apply::apply(txn, change)?,
+            Command::Brake(change) => brake::apply(txn, at, change)?,
             Command::Leaders(change) => leaders::apply(txn, change)?,
         };
         Ok(Applied {

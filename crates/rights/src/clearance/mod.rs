@@ -9,7 +9,7 @@ use eunoe_chat::storage::keeping::{Keeper, Keeping, Removal, Unkept};
 use eunoe_chat::storage::pins::{self, Scope};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::Groups;
-use eunoe_core::control::{self, Command, KeyToExpire, Rejection, Reply, RequestErasure};
+use eunoe_core::control::{self, BrakeCommand, Command, KeyToExpire, Rejection, Reply, RequestErasure};
 use eunoe_core::data::Operation;
 use eunoe_proto::erasure::ErasureReason;
 use eunoe_types::{ConversationId, ErasureId, Fault, Kid, RequesterMac, RetentionClass, TimeMs};
@@ -50,18 +50,25 @@ pub(crate) enum Duty {
     NotifyRecipients,
     /// Add a step to the person's open cases.
     NoteInCases,
+    /// Count against the budget of the tenant's brake, because one caller can cause any number of them.
+    CountInBudget,
 }
 
 impl Cause {
     pub(crate) fn has(self, duty: Duty) -> bool {
-        use Duty::{AwaitOpenRights, AwaitRestore, ExtendPins, NoteInCases, NotifyRecipients};
+        use Duty::{AwaitOpenRights, AwaitRestore, CountInBudget, ExtendPins, NoteInCases, NotifyRecipients};
         let duties: &[Duty] = match self {
-            Self::Request => &[AwaitRestore, ExtendPins, NotifyRecipients, NoteInCases],
-            Self::Tenant
-            | Self::AheadOfErasure
-            | Self::Completion
-            | Self::Withdrawal(_)
-            | Self::Retention => &[AwaitRestore, ExtendPins],
+            Self::Request => &[
+                AwaitRestore,
+                ExtendPins,
+                NotifyRecipients,
+                NoteInCases,
+                CountInBudget,
+            ],
+            Self::AheadOfErasure | Self::Completion | Self::Withdrawal(_) => {
+                &[AwaitRestore, ExtendPins, CountInBudget]
+            }
+            Self::Tenant | Self::Retention => &[AwaitRestore, ExtendPins],
             Self::Remainder => &[],
             Self::UnusedVisitor => &[AwaitRestore, ExtendPins, AwaitOpenRights, NotifyRecipients],
             Self::Idle => &[AwaitRestore],
@@ -118,6 +125,7 @@ impl From<Keeper> for Obstacle {
 pub struct Cleared {
     tenant: Kid,
     target: Kid,
+    cause: Cause,
     _proof: Unkept,
 }
 
@@ -155,6 +163,7 @@ impl<'a> Clearance<'a> {
         let cleared = |proof| Cleared {
             tenant: keeping.tenant,
             target,
+            cause,
             _proof: proof,
         };
         if !keeping.groups.is_in_use(target)? {
@@ -278,11 +287,19 @@ impl Cleared {
     /// Proposes its erasure. `apply` checks the pins again.
     pub(crate) async fn erase(self, groups: &Groups, request: &RequestErasure) -> ApiResult<Reply> {
         let Self { tenant, target, .. } = self;
-        let command = Command::RequestErasure(RequestErasure {
+        let request = RequestErasure {
             tenant,
             target,
             ..request.clone()
-        });
+        };
+        // Only a cluster that has a brake knows its commands.
+        let brake = groups
+            .control()
+            .with_view(|view| control::brake(view, Some(&tenant)))??;
+        let command = match brake.is_some() && self.cause.has(Duty::CountInBudget) {
+            true => Command::Brake(BrakeCommand::Request(request)),
+            false => Command::RequestErasure(request),
+        };
         let reply = groups.propose_control(command.encode().into()).await?;
         Ok(Reply::decode(&reply).map_err(Fault::from)?)
     }

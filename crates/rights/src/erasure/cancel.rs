@@ -47,6 +47,16 @@ impl ErasureService {
         by: &ErasureCanceller,
     ) -> ApiResult<ErasureView> {
         self.context.quota.take(tenant, 1)?;
+        self.cancel(tenant, id, by).await
+    }
+
+    /// Like [`Self::cancel_erasure`], as a part of another call.
+    pub(super) async fn cancel(
+        &self,
+        tenant: &TenantId,
+        id: &ErasureId,
+        by: &ErasureCanceller,
+    ) -> ApiResult<ErasureView> {
         for _ in 0..ATTEMPTS {
             let (reply, people) = match self.propose_cancellation(tenant, id, by).await {
                 Err(error) if error.code == ErrorCode::NotFound && by.caller.role == Role::Dpo => {
@@ -154,6 +164,7 @@ impl ErasureService {
             unpurged: Vec::new(),
             redacted_messages: 0,
             is_of_purpose: false,
+            is_braked: false,
         })
     }
 

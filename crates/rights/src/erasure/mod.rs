@@ -1,5 +1,6 @@
 //! The calls that request, follow and cancel erasures.
 
+mod brake;
 pub mod cancel;
 mod progress;
 pub mod request;

@@ -205,6 +205,7 @@ fn load_erasure_view(view: &dyn StateView, id: ErasureId, row: ErasureRow) -> Re
     let is_of_purpose = row.kind == KeyKind::Subject.tag() && parent.is_some_and(|kid| kid != row.tenant);
     Ok(ErasureView {
         id,
+        is_braked: control::braked(view, &row)?.is_some(),
         row,
         missing,
         unexported,

@@ -92,6 +92,8 @@ pub struct ErasureView {
     pub redacted_messages: u64,
     /// Whether its target is a purpose key.
     pub is_of_purpose: bool,
+    /// Whether the brake holds it.
+    pub is_braked: bool,
 }
 
 /// The result of an erasure request.

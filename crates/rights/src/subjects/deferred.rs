@@ -28,7 +28,7 @@ use crate::stored::{deferred_id, deferred_request, job_name, pending_job, refere
 const PAGE: usize = 50;
 
 /// A page of deferred erasures, and the job after which the next one starts.
-type Page = (Vec<(Job, RequestErasure)>, Option<RecordName>);
+pub(crate) type Page = (Vec<(Job, RequestErasure)>, Option<RecordName>);
 
 /// Combines an order with the erasure that a job already has, by the rule for fenced ones: it is no later than either
 /// asked for, and a second requester makes it final. A person becomes the requester of their own, so that they see it.
@@ -81,7 +81,13 @@ impl RightsService {
     pub(crate) async fn defer_erasure(&self, order: &Order<'_>, obstacle: Obstacle) -> ApiResult<()> {
         // An outage is short, and the removal would have to wait for it too.
         let removes = obstacle != Obstacle::Outage;
-        let family = retry_conflicts(|| self.try_defer(order, removes)).await?;
+        // The brake's hold keeps the data that no legal hold covers from being removed at once.
+        let RequestErasure { tenant, time, .. } = order.request;
+        let control = self.context.groups.control();
+        let brake = control.with_view(|view| control::engaged_brake(view, &tenant, time))??;
+        let mut order = order.clone();
+        order.request.hold_s = order.request.hold_s.max(brake.map_or(0, |brake| brake.hold_s));
+        let family = retry_conflicts(|| self.try_defer(&order, removes)).await?;
         if let Some(family) = family.filter(|_| removes) {
             self.clean_now(&family).await?;
         }
@@ -364,7 +370,7 @@ impl RightsService {
     }
 
     /// Reads a page of jobs, and returns the erasures whose targets are still in use.
-    pub(super) fn deferred_page(&self, tenant: Kid, after: Option<&RecordName>) -> ApiResult<Page> {
+    pub(crate) fn deferred_page(&self, tenant: Kid, after: Option<&RecordName>) -> ApiResult<Page> {
         let prefix = RecordName::new(Collection::Job, tenant, []);
         let (jobs, last) = self.context.records().page::<Job>(&prefix, after, PAGE)?;
         let last = last.filter(|_| jobs.len() == PAGE);

@@ -5,7 +5,9 @@ use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
-use eunoe_core::control::{CancelErasure, Command, ErasureState, Rejection, Reply, RequestErasure};
+use eunoe_core::control::{
+    self, BrakeCommand, CancelErasure, Command, ErasureRow, ErasureState, Rejection, Reply, RequestErasure,
+};
 use eunoe_proto::rights::{CaseStep, CaseStepKind};
 use eunoe_types::{ErasureId, Kid, RequesterMac, Role, TenantId};
 
@@ -210,6 +212,9 @@ impl RightsService {
             }) else {
                 continue;
             };
+            if self.hasten_braked(part, &row, &whole).await? {
+                continue;
+            }
             if row.hold_left_s(request.time) > hold_s + DELAY_MIN_S.min(hold_s) {
                 self.join_erasure(
                     part,
@@ -222,6 +227,22 @@ impl RightsService {
             }
         }
         Ok(())
+    }
+
+    /// Has a part that the brake holds end no later than its whole once both are released, and returns whether it holds
+    /// it. A join would make the part final, so that the caller whom the brake has stopped could prevent its cancellation.
+    async fn hasten_braked(&self, id: ErasureId, part: &ErasureRow, whole: &ErasureRow) -> ApiResult<bool> {
+        let groups = &self.context.groups;
+        let braked = |row| groups.control().with_view(|view| control::braked(view, row));
+        if braked(part)??.is_none() {
+            return Ok(false);
+        }
+        let own_hold_s = braked(whole)??.map_or(whole.hold_s, |it| it.own_hold_s);
+        let head_start_s = whole.fenced.0.0.saturating_sub(part.fenced.0.0) / 1_000;
+        let hold_s = own_hold_s.saturating_add(u32::try_from(head_start_s).unwrap_or(u32::MAX));
+        let command = Command::Brake(BrakeCommand::Hasten { id, hold_s });
+        groups.propose_control(command.encode().into()).await?;
+        Ok(true)
     }
 
     /// Cancels an erasure that the cluster has just started by itself.

@@ -57,6 +57,18 @@ pub(super) fn object(message: &DynamicMessage) -> Option<(&'static str, ObjectId
         .find_map(|(kind, path)| Some((*kind, id_at(message, path)?)))
 }
 
+/// Whether a response has an erasure that the brake holds.
+pub(super) fn is_braked(response: &DynamicMessage) -> bool {
+    let flag = || {
+        response
+            .get_field_by_name("erasure")?
+            .as_message()?
+            .get_field_by_name("braked")?
+            .as_bool()
+    };
+    flag() == Some(true)
+}
+
 pub(super) fn tenant(request: &DynamicMessage) -> Option<TenantId> {
     TenantId::new(request.get_field_by_name("tenant")?.as_str()?).ok()
 }

@@ -22,6 +22,8 @@ tokio::task_local! {
 
 /// The reason of a stream that its caller has left before its end.
 const STREAMING: &str = "CANCELLED";
+/// The reason of a call that has succeeded, but whose erasure the brake holds.
+const BRAKED: &str = "BRAKED";
 
 /// What is known of a call so far.
 #[derive(Default)]
@@ -260,5 +262,6 @@ pub(crate) fn note_response(encode: impl FnOnce() -> Option<Vec<u8>>) {
     };
     let response = DynamicMessage::decode(call.method.output(), &encoded[..]).ok();
     found.object = response.as_ref().and_then(message::object).or(found.object);
-    found.ending = (AuditOutcome::Success, "");
+    let is_braked = response.as_ref().is_some_and(message::is_braked);
+    found.ending = (AuditOutcome::Success, if is_braked { BRAKED } else { "" });
 }

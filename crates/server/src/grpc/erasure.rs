@@ -95,6 +95,37 @@ impl Erasures {
         })
     }
 
+    async fn set_brake(
+        &self,
+        caller: ClientIdentity,
+        request: proto::SetErasureBrakeRequest,
+    ) -> ApiResult<proto::SetErasureBrakeResponse> {
+        let tenant = optional_tenant(&caller, &request.tenant)?;
+        self.service.set_brake(tenant.as_ref(), request.brake).await?;
+        Ok(proto::SetErasureBrakeResponse {})
+    }
+
+    async fn brake(
+        &self,
+        caller: ClientIdentity,
+        request: proto::GetErasureBrakeRequest,
+    ) -> ApiResult<proto::GetErasureBrakeResponse> {
+        self.service.brake(&auth::tenant(&caller, &request.tenant)?).await
+    }
+
+    async fn decide(
+        &self,
+        caller: ClientIdentity,
+        request: proto::DecideBrakedErasuresRequest,
+    ) -> ApiResult<proto::DecideBrakedErasuresResponse> {
+        let tenant = auth::tenant(&caller, &request.tenant)?;
+        let by = ErasureCanceller {
+            caller: auth::accessor(&caller),
+            person: caller.person(),
+        };
+        Box::pin(self.service.decide_braked(&tenant, &request, &by)).await
+    }
+
     async fn get(
         &self,
         caller: ClientIdentity,
@@ -357,6 +388,7 @@ fn erasure(view: ErasureView) -> proto::Erasure {
         missing_nodes: view.missing.iter().map(|node| node.0).collect(),
         keys: row.keys,
         redacted_messages: view.redacted_messages,
+        braked: view.is_braked,
         keys_left: row.left,
         commitment: bytes::Bytes::copy_from_slice(&row.commit),
         hold_end_time: timestamp(hold_end),
@@ -385,6 +417,10 @@ service! {
         list_erasures(ListErasuresRequest) -> ListErasuresResponse = list(caller, body);
         cancel_erasure(CancelErasureRequest) -> CancelErasureResponse = cancel(caller, body);
         get_receipt(GetReceiptRequest) -> GetReceiptResponse = receipt(caller, body);
+        set_erasure_brake(SetErasureBrakeRequest) -> SetErasureBrakeResponse = set_brake(caller, body);
+        get_erasure_brake(GetErasureBrakeRequest) -> GetErasureBrakeResponse = brake(caller, body);
+        decide_braked_erasures(DecideBrakedErasuresRequest) -> DecideBrakedErasuresResponse
+            = decide(caller, body);
         watch_erasure(WatchErasureRequest) -> [WatchErasureResponse] as WatchErasureStream
             = watch(caller, body);
     }

@@ -111,6 +111,14 @@ const METHODS: &[(&str, &[Row])] = &[
             ("ListErasures", CASE_WORKERS, Refusals, Other),
             ("WatchErasure", ERASERS, Refusals, Other),
             ("CancelErasure", CASE_WORKERS, Always, Other),
+            ("SetErasureBrake", OPERATORS, Always, Other),
+            (
+                "GetErasureBrake",
+                &[Role::Dpo, Role::Platform, Role::Operator],
+                Refusals,
+                Other,
+            ),
+            ("DecideBrakedErasures", &[Role::Dpo], Always, Other),
         ],
     ),
     (

@@ -49,6 +49,10 @@ pub(super) fn observe_all(core: &Node, log: &SegmentLog, states: Arc<RocksStates
         observed.set(age as f64 / 1e3, &[]);
         Ok(())
     });
+    of_control(shared, &metrics::ERASURES_BRAKED, |view, observed| {
+        observed.set(control::brake_use(view, None)?.waiting as f64, &[]);
+        Ok(())
+    });
     of_node(shared, &metrics::RETENTION_OVERDUE, |shared, observed| {
         observed.set(shared.overdue_ms() as f64 / 1e3, &[]);
     });

@@ -134,13 +134,12 @@ impl ClientIdentity {
     /// role, so two certificates with the same role count as one person. The person behind a certificate is
     /// unknown, so a certificate and a token never count as two people.
     pub fn person(&self) -> RequesterIdentity {
-        let name = match &self.subject {
-            Some(subject) => format!("person/{subject}"),
-            None => format!("role/{}", self.role.name()),
-        };
-        RequesterIdentity {
-            name,
-            by_token: self.by_token,
+        match &self.subject {
+            Some(subject) => RequesterIdentity {
+                by_token: self.by_token,
+                ..RequesterIdentity::of_user(subject)
+            },
+            None => RequesterIdentity::of_role(self.role, self.by_token),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The guarantees of FENCED, REKEYED and DESTROYED, checked on every node.
 
 pub(crate) mod absent;
+mod brake;
 mod bulk;
 mod cancel;
 mod fences;

@@ -1,3 +1,4 @@
 //! What an erasure covers, and who learns of it.
 
+mod brake;
 mod scope;

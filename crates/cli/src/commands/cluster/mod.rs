@@ -166,6 +166,8 @@ pub(crate) enum ClusterCommand {
     /// Start a data group again that has lost most of its replicas. Without --accept-data-loss, only show what would be
     /// lost. It needs `set-replicas`
     RecoverGroup(recover::RecoverArgs),
+    /// Make erasures beyond a budget wait before their keys are destroyed, so that a DPO can cancel a mistake
+    SetErasureBrake(super::erasure::brake::SetArgs),
     /// Name the site whose voters should lead, usually where the chat platform runs. This ends all manual transfers
     SetLeaderSite(leaders::SiteArgs),
     /// Transfer the leadership of one group. It holds until that node restarts, or until `set-leader-site`
@@ -374,6 +376,7 @@ async fn run_connected(global: &Global, command: ClusterCommand) -> Result<(), F
         ClusterCommand::SplitGroups { groups } => replicas::split(global, &cluster, groups).await,
         ClusterCommand::RecoverGroup(args) => recover::run(global, &cluster, args).await,
         ClusterCommand::TransferLeader { group, to } => leaders::transfer(global, &cluster, group, to).await,
+        ClusterCommand::SetErasureBrake(args) => super::erasure::brake::set(global, &args).await,
         ClusterCommand::SetLeaderSite(args) => leaders::set_site(global, &cluster, &args).await,
     }
 }

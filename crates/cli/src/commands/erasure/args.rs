@@ -8,6 +8,8 @@ use eunoe_cli_common::options::{ConversationSelector, seconds};
 use eunoe_client::erasure_types::{ErasureReason, ErasureState};
 use eunoe_types::limits;
 
+use super::brake::Selection;
+
 /// `eunoe subject …`
 #[derive(Subcommand)]
 pub(crate) enum SubjectCommand {
@@ -172,6 +174,12 @@ pub(crate) enum ErasureCommand {
         #[arg(value_name = "ERASURE")]
         request: String,
     },
+    /// Show the tenant's budget of erasures, and how many beyond it are waiting
+    Brake,
+    /// Let erasures that the brake holds continue, except your own (role dpo)
+    ReleaseBraked(Selection),
+    /// Cancel a requester's erasures that the brake holds, and those that legal holds deferred meanwhile (role dpo)
+    CancelBraked(Selection),
     /// List the tenant's erasures, newest first
     List {
         /// Maximum number of erasures to list

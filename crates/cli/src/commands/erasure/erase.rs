@@ -347,6 +347,14 @@ impl EraseResult {
         object.insert("request".to_owned(), self.erasure.id.clone().into());
         object.insert("status".to_owned(), status(self.erasure.state()).into());
         insert_time(&mut object, "fenced_at_ms", self.erasure.fence_time.as_ref());
+        if self.erasure.braked {
+            object.insert("braked".to_owned(), true.into());
+            insert_time(
+                &mut object,
+                "hold_ends_at_ms",
+                self.erasure.hold_end_time.as_ref(),
+            );
+        }
         insert_redacted(&mut object, &self.erasure);
         if let Some(conversations) = self.conversations {
             object.insert("conversations".to_owned(), conversations.into());

@@ -1,6 +1,7 @@
 //! Commands that erase people, conversations and tenants, and that track erasures.
 
 pub(crate) mod args;
+pub(crate) mod brake;
 mod erase;
 mod receipt;
 
@@ -8,6 +9,7 @@ use eunoe_cli_common::context::{any_tenant_client, tenant_client, tenant_client_
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::{files, reference};
+use eunoe_client::erasure_types::BrakeDecision;
 use eunoe_client::{Client, Erasures};
 use eunoe_types::{Role, limits};
 use eunoe_views::erasure as show;
@@ -57,6 +59,13 @@ pub(crate) async fn run(global: &Global, command: ErasureCommand) -> Result<(), 
         ErasureCommand::Cancel { request } => {
             let client = tenant_client_as(global, Role::Dpo).await?;
             show::print(global.output, &client.erasures().cancel(&request).await?)
+        }
+        ErasureCommand::Brake => brake::show(global).await,
+        ErasureCommand::ReleaseBraked(selection) => {
+            brake::decide(global, BrakeDecision::Release, selection).await
+        }
+        ErasureCommand::CancelBraked(selection) => {
+            brake::decide(global, BrakeDecision::Cancel, selection).await
         }
         ErasureCommand::Watch { which } => watch(global, &any_tenant_client(global).await?, &which).await,
         ErasureCommand::List { limit } => list(global, &tenant_client(global).await?, limit).await,

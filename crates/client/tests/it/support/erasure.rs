@@ -126,6 +126,7 @@ pub(crate) fn erasure_in_state(id: &str, state: ErasureState, kind: ErasureKind)
     };
     Erasure {
         id: id.to_owned(),
+        braked: false,
         kind: kind.into(),
         state: state.into(),
         grade: grade.into(),
@@ -176,6 +177,27 @@ impl ErasureService for Erasures {
             Some(status) => Err(status),
             None => Ok(Response::new(answer)),
         }
+    }
+
+    async fn set_erasure_brake(
+        &self,
+        _: Request<SetErasureBrakeRequest>,
+    ) -> Result<Response<SetErasureBrakeResponse>, Status> {
+        Err(Status::unimplemented(""))
+    }
+
+    async fn get_erasure_brake(
+        &self,
+        _: Request<GetErasureBrakeRequest>,
+    ) -> Result<Response<GetErasureBrakeResponse>, Status> {
+        Err(Status::unimplemented(""))
+    }
+
+    async fn decide_braked_erasures(
+        &self,
+        _: Request<DecideBrakedErasuresRequest>,
+    ) -> Result<Response<DecideBrakedErasuresResponse>, Status> {
+        Err(Status::unimplemented(""))
     }
 
     async fn cancel_erasure(

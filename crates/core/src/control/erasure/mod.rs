@@ -1,6 +1,7 @@
 //! Erasure: fences, cancellation, re-keys and purges.
 
 pub(crate) mod apply;
+pub(crate) mod brake;
 pub(crate) mod command;
 pub(crate) mod epoch_command;
 pub(crate) mod full_rekey;

@@ -12,6 +12,7 @@ use eunoe_types::{Decoder, ErasureId, Kid, NodeId};
 use super::backup::rule::decode_destination;
 use super::backup::vault_copies::VaultCopyRow;
 use super::custody::rotation::RotationRow;
+use super::erasure::brake::{BrakeRow, BrakeUse, BrakedRow};
 use super::erasure::full_rekey::FullRekeyRow;
 use super::membership::addresses::ReportRow;
 use super::membership::approval::ApprovalRow;
@@ -88,6 +89,7 @@ pub(crate) fn check_row(
         table::DESTROYED => keys::destroyed(pass, view, key)?,
         table::BACKUP | table::RETIRED_TLS_KEY => drop(part::<32>(key, 0)?),
         table::DESTINATION => destination(pass, view, key, value)?,
+        table::BRAKE..=table::HOLDS_SHORTENED => brake(table, value)?,
         table::VAULT_COPY => drop(VaultCopyRow::decode(value)?),
         table::BACKUPS_ENABLED => Decoder::new(value).finish()?,
         table::RECOVERY => recovery(pass, view, key)?,
@@ -106,6 +108,16 @@ pub(crate) fn check_row(
     // Only staged pages can exist before genesis.
     if table != table::STAGED_PAGE {
         pass.expect(row_exists(view, &GenesisRow::key())?, Rule::GenesisWhole);
+    }
+    Ok(())
+}
+
+fn brake(table: u8, value: &[u8]) -> Result<(), Unchecked> {
+    match table {
+        table::BRAKE => drop(BrakeRow::decode(value)?),
+        table::BRAKE_USE => drop(BrakeUse::decode(value)?),
+        table::BRAKED => drop(BrakedRow::decode(value)?),
+        _ => drop(index_of(value)?),
     }
     Ok(())
 }

@@ -6,6 +6,7 @@ mod addresses;
 mod admission;
 mod audit_events;
 mod backup_rule;
+mod brake;
 mod control_commands;
 mod control_rows;
 pub(crate) mod data_commands;

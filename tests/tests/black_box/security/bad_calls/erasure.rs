@@ -3,7 +3,8 @@
 use eunoe_proto::audit::ReplaceLogKeyRequest;
 use eunoe_proto::erasure::request_erasure_request::Target;
 use eunoe_proto::erasure::{
-    CancelErasureRequest, ErasureReason, GetErasureRequest, ListErasuresRequest, RequestErasureRequest,
+    BrakeDecision, CancelErasureRequest, DecideBrakedErasuresRequest, ErasureBrake, ErasureReason,
+    GetErasureRequest, ListErasuresRequest, RequestErasureRequest, SetErasureBrakeRequest,
     WatchErasureRequest,
 };
 use tonic::Code;
@@ -18,6 +19,8 @@ pub(super) const GET: &str = "/eunoe.erasure.v1.ErasureService/GetErasure";
 pub(super) const LIST: &str = "/eunoe.erasure.v1.ErasureService/ListErasures";
 pub(super) const CANCEL: &str = "/eunoe.erasure.v1.ErasureService/CancelErasure";
 pub(super) const WATCH: &str = "/eunoe.erasure.v1.ErasureService/WatchErasure";
+const SET_BRAKE: &str = "/eunoe.erasure.v1.ErasureService/SetErasureBrake";
+const DECIDE: &str = "/eunoe.erasure.v1.ErasureService/DecideBrakedErasures";
 
 const ROLE: Expected<'_> = rejection(Code::PermissionDenied, "ROLE", "");
 
@@ -197,6 +200,67 @@ pub(super) fn log(world: &World) -> Vec<Row> {
     for role in ["auditor", "dpo", "platform", "agent", "subject"] {
         rows.caller = world.certified(role);
         rows.refused(role, REPLACE, &ReplaceLogKeyRequest {}, ROLE);
+    }
+    rows.finish()
+}
+
+pub(super) fn brake(world: &World) -> Vec<Row> {
+    let set = |tenant: &str, hold_seconds| SetErasureBrakeRequest {
+        tenant: tenant.into(),
+        brake: Some(ErasureBrake {
+            per_hour: 0,
+            hold_seconds,
+        }),
+    };
+    let decide = |decision: BrakeDecision, role: &str, token: &str| DecideBrakedErasuresRequest {
+        tenant: TENANT.into(),
+        decision: decision.into(),
+        requester_role: role.into(),
+        page_token: token.into(),
+        ..DecideBrakedErasuresRequest::default()
+    };
+    let mut rows = Rows::of(world.certified("operator"));
+    for hold_seconds in [0, 2_592_001] {
+        rows.invalid(
+            "a hold out of range",
+            SET_BRAKE,
+            &set("", hold_seconds),
+            "brake.hold_seconds",
+        );
+    }
+    rows.absent("an unknown tenant", SET_BRAKE, &set("unknown", 60), "tenant");
+    rows.caller = world.certified("dpo");
+    for (name, request, field) in [
+        (
+            "no decision",
+            decide(BrakeDecision::Unspecified, "platform", ""),
+            "decision",
+        ),
+        (
+            "no requester",
+            decide(BrakeDecision::Cancel, "", ""),
+            "requester_role",
+        ),
+        (
+            "a role that cannot erase",
+            decide(BrakeDecision::Cancel, "auditor", ""),
+            "requester_role",
+        ),
+        (
+            "a malformed token",
+            decide(BrakeDecision::Release, "", "!!"),
+            "page_token",
+        ),
+    ] {
+        rows.invalid(name, DECIDE, &request, field);
+    }
+    for role in ["dpo", "platform"] {
+        rows.caller = world.certified(role);
+        rows.refused(role, SET_BRAKE, &set(TENANT, 60), ROLE);
+    }
+    for role in ["platform", "operator"] {
+        rows.caller = world.certified(role);
+        rows.refused(role, DECIDE, &decide(BrakeDecision::Release, "", ""), ROLE);
     }
     rows.finish()
 }

@@ -15,6 +15,7 @@ mod policy;
 mod reads;
 mod revisions;
 mod rights;
+mod shares;
 mod special;
 mod state;
 mod stolen_keys;
@@ -58,6 +59,7 @@ async fn table(world: &World) -> Vec<Row> {
         erasure::malformed(world),
         erasure::refused(world),
         erasure::lookups(world),
+        erasure::brake(world),
         erasure::log(world),
         policy::rules(world),
         rights::unauthorised(world),

@@ -29,7 +29,11 @@ use states::State;
 const WITHOUT_PERSONAL_DATA: [&str; 3] = ["eunoe.audit.v1", "eunoe.cluster.v1", "eunoe.peer.v1"];
 
 /// The methods that need not succeed unblocked, and why.
-const MAY_FAIL: [(&str, &str); 2] = [
+const MAY_FAIL: [(&str, &str); 3] = [
+    (
+        "SetErasureBrake",
+        "only an operator may call it, and it names no person",
+    ),
     ("SetQuota", "only an operator may call it, and it names no person"),
     (
         "GetReceipt",

@@ -127,6 +127,7 @@ impl Request<'_> {
             ("RemoveParticipant" | "AddParticipant", _, "subject") | (_, _, "assignee") => {
                 Fill::Text(person.agent())
             }
+            ("DecideBrakedErasures", _, "decision") => Fill::Any,
             ("AddParticipant", _, "kind") | (_, _, "scope") => Fill::Number(2),
             ("RecordConsent" | "WithdrawConsent", _, "purpose") => Fill::text("offers"),
             ("PutRetention", _, "retention_class") | (_, "document", "title" | "party") => Fill::Any,

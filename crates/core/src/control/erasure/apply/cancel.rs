@@ -5,8 +5,8 @@
 
 use eunoe_types::{ErasureId, Fault, Kid, LogPosition, TimeMs, limits};
 
-use super::epoch;
 use super::fence::may_be_fenced;
+use super::{brake, epoch};
 use crate::control::erasure::command::CancelErasure;
 use crate::control::erasure::lookup::{lineage_is, named_erasure};
 use crate::control::erasure::query::{erasure, newest_tenant, reinstated};
@@ -61,6 +61,7 @@ pub(crate) fn cancel(txn: &mut Txn<'_>, at: LogPosition, request: &CancelErasure
         ErasureState::Fenced => {}
     }
     clear_superseded(txn, &request.id)?;
+    brake::end(txn, &row)?;
     epoch::abort_if_erasing(txn, &request.id)?;
     txn.delete(row.in_progress_key(&request.id));
     row.state = ErasureState::Cancelling { time };

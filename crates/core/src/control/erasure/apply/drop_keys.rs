@@ -57,6 +57,7 @@ pub(super) fn drop_keys(txn: &mut Txn<'_>, keys: &[Kid], epoch: u64, time: TimeM
         if row.is_rekeyed() {
             txn.delete(row.in_progress_key(&id));
             cancel::clear_superseded(txn, &id)?;
+            super::brake::end(txn, &row)?;
             row.state = ErasureState::Rekeyed { epoch, time };
             txn.put(rekeyed_key(epoch, &id), Vec::new());
             row.last_erased = last_erased;

@@ -103,7 +103,7 @@ fn repeated_request(
         fence_target(txn, at, request, None, &mut known)?;
         txn.put(ErasureRow::key(&request.id), known.encode());
     } else if overlap::joins(txn, request, &known)? {
-        overlap::join(txn, request, known);
+        overlap::join(txn, request, known)?;
     }
     Ok(Ok(Reply::Erasure {
         id: request.id,

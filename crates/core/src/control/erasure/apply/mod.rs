@@ -1,5 +1,6 @@
 //! State transitions for erasure: fences, cancellation, re-keys and purges.
 
+pub(crate) mod brake;
 pub(crate) mod cancel;
 pub(crate) mod drop_keys;
 pub(crate) mod epoch;

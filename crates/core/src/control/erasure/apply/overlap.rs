@@ -3,7 +3,7 @@
 
 use eunoe_types::{ErasureId, Fault, KeyKind, Kid, RequesterMac, TimeMs};
 
-use super::cancel;
+use super::{brake, cancel};
 use crate::control::erasure::command::{REASON_SUBJECT_REQUEST, RequestErasure};
 use crate::control::erasure::query::erasure;
 use crate::control::erasure::row::{ErasureRow, ErasureState, superseded_key};
@@ -38,22 +38,18 @@ pub(super) fn joins(txn: &Txn<'_>, request: &RequestErasure, row: &ErasureRow) -
 }
 
 /// Makes a fenced erasure keep the promise of a second request: it is no later, and cannot be cancelled.
-pub(super) fn join(txn: &mut Txn<'_>, request: &RequestErasure, mut row: ErasureRow) {
+pub(super) fn join(txn: &mut Txn<'_>, request: &RequestErasure, mut row: ErasureRow) -> Result<(), Fault> {
     let id = &request.id;
-    txn.delete(row.in_progress_key(id));
     // A hold counts from the fence.
     let elapsed_s = request.time.0.saturating_sub(row.fenced.0.0) / 1_000;
-    row.hold_s = match request.hold_s {
+    let hold_s = match request.hold_s {
         0 => 0,
-        hold_s => row
-            .hold_s
-            .min(u32::try_from(elapsed_s + u64::from(hold_s)).unwrap_or(u32::MAX)),
+        hold_s => u32::try_from(elapsed_s + u64::from(hold_s)).unwrap_or(u32::MAX),
     };
     row.urgent |= request.urgent;
-    txn.put(row.in_progress_key(id), Vec::new());
     // The later request has no erasure of its own, so this one supersedes itself.
     txn.put(superseded_key(id), id.0.to_vec());
-    txn.put(ErasureRow::key(id), row.encode());
+    brake::shorten_hold(txn, id, row, hold_s)
 }
 
 /// Returns the waiting erasure of a person that has fenced a key, other than as its target.

@@ -107,6 +107,7 @@ impl ExposureModel {
             | Command::Ledger(_)
             | Command::Audit(_)
             | Command::ReportVaultCopy(_)
+            | Command::Brake(_)
             | Command::Leaders(_)
             | Command::Egress(_) => {}
         }

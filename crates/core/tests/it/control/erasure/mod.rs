@@ -1,5 +1,6 @@
 //! Erasure requests, re-keys, cancellation and purges.
 
+mod brake;
 mod cancel;
 mod exposure_model;
 mod properties;

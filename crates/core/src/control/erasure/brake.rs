@@ -1,0 +1,206 @@
+//! The brake on mass erasure (ADR 0063): beyond a tenant's budget, an erasure is fenced at once but gets a hold.
+
+use eunoe_types::{ErasureId, Fault, Kid, TimeMs, limits};
+
+use super::command::RequestErasure;
+use super::row::ErasureRow;
+use crate::control::query::index_of;
+use crate::control::scan::range;
+use crate::encoding::{Checked, List, fields, row, variants};
+use crate::state_view::decoded;
+use crate::{StateView, table};
+
+const MINUTE_MS: u64 = 60_000;
+/// An erasure counts in its own minute and in this many later ones, which is at least an hour.
+const WINDOW_MINUTES: u64 = 60;
+/// Minutes on both sides of the present, because the proposers' clocks differ.
+const MINUTES_MAX: usize = 2 * WINDOW_MINUTES as usize + 1;
+/// Stands for all tenants in the keys of rows. Kids are random, so none has this one.
+pub(super) const ALL_TENANTS: Kid = Kid([0; 16]);
+/// Maximum number of erasures that one command releases.
+pub const RELEASES_MAX: usize = 256;
+
+/// The setting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Brake {
+    /// How many erasures of a tenant start in any hour without the hold.
+    pub per_hour: u32,
+    /// How long the others wait, in seconds.
+    pub hold_s: u32,
+}
+
+fields! { Brake { per_hour, hold_s: Checked(|hold_s: &u32| (1..=limits::HOLD_S_MAX).contains(hold_s)) } }
+
+impl Brake {
+    /// Few tenants need more in an hour, and the hold spans a weekend.
+    pub const RECOMMENDED: Self = Self {
+        per_hour: 100,
+        hold_s: 72 * 3_600,
+    };
+}
+
+/// A stored setting. A removed default keeps its row, so that [`BrakeCommand::Recommend`] does not bring it back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct BrakeRow {
+    pub(crate) brake: Option<Brake>,
+}
+
+row! { BrakeRow { brake } }
+
+/// A command that concerns the brake.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum BrakeCommand {
+    /// Sets or removes the brake of a tenant or, without one, that of all tenants that have none of their own.
+    Set {
+        /// The tenant's key.
+        tenant: Option<Kid>,
+        /// The new setting.
+        brake: Option<Brake>,
+    },
+    /// Requests an erasure that counts against its tenant's budget.
+    Request(RequestErasure),
+    /// Leaves these erasures only the holds that their requesters asked for.
+    Release(Releases),
+    /// Shortens the hold that a braked erasure will have after its release.
+    Hasten {
+        /// The erasure.
+        id: ErasureId,
+        /// Seconds from its fence.
+        hold_s: u32,
+    },
+    /// Sets the default, unless one was ever set or removed.
+    Recommend(Brake),
+}
+
+variants! {
+    BrakeCommand {
+        1 => Set { tenant, brake },
+        2 => Request(request),
+        3 => Release(releases),
+        4 => Hasten { id, hold_s },
+        5 => Recommend(brake),
+    }
+}
+
+/// The erasures to release.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Releases {
+    /// Their ids.
+    pub ids: Vec<ErasureId>,
+}
+
+fields! { Releases { ids: List(RELEASES_MAX) } }
+
+/// How much of its budget a tenant has used.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct BrakeUse {
+    /// For each minute since 1970, the erasures that started within the budget.
+    pub minutes: Vec<(u64, u32)>,
+    /// The erasures that the brake holds.
+    pub waiting: u64,
+}
+
+row! { BrakeUse { minutes: List(MINUTES_MAX), waiting } }
+
+/// An erasure that the brake holds. The erasure's own row has the longer of the two holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BrakedRow {
+    /// Its id.
+    pub id: ErasureId,
+    /// The hold that its requesters asked for.
+    pub own_hold_s: u32,
+    /// The brake's hold when it was fenced.
+    pub brake_hold_s: u32,
+}
+
+row! { BrakedRow { id, own_hold_s, brake_hold_s } }
+
+impl BrakeRow {
+    pub(super) fn key(tenant: &Kid) -> Vec<u8> {
+        table::key(table::BRAKE, &[tenant.as_bytes()])
+    }
+}
+
+impl BrakeUse {
+    pub(super) fn key(tenant: &Kid) -> Vec<u8> {
+        table::key(table::BRAKE_USE, &[tenant.as_bytes()])
+    }
+
+    fn recent(&self, now: TimeMs) -> impl Iterator<Item = (u64, u32)> {
+        let minutes = self.minutes.iter().copied();
+        minutes.filter(move |(minute, _)| minute.abs_diff(now.0 / MINUTE_MS) <= WINDOW_MINUTES)
+    }
+
+    /// The erasures of the last hour that count against the budget.
+    pub fn used(&self, now: TimeMs) -> u32 {
+        self.recent(now)
+            .fold(0, |sum, (_, count)| sum.saturating_add(count))
+    }
+
+    pub(super) fn count(&mut self, now: TimeMs) {
+        let minute = now.0 / MINUTE_MS;
+        self.minutes = self.recent(now).collect();
+        match self.minutes.iter_mut().find(|(known, _)| *known == minute) {
+            Some((_, count)) => *count += 1,
+            None => self.minutes.push((minute, 1)),
+        }
+    }
+}
+
+impl BrakedRow {
+    pub(super) fn key(tenant: &Kid, number: u64) -> Vec<u8> {
+        table::key(table::BRAKED, &[tenant.as_bytes(), &number.to_be_bytes()])
+    }
+}
+
+/// Returns the brake that applies to a tenant or, without one, the default.
+pub fn brake(view: &dyn StateView, tenant: Option<&Kid>) -> Result<Option<Brake>, Fault> {
+    let read = |tenant| decoded(view, &BrakeRow::key(tenant), BrakeRow::decode);
+    let row = tenant.map(read).transpose()?.flatten().or(read(&ALL_TENANTS)?);
+    Ok(row.and_then(|row| row.brake))
+}
+
+/// Returns whether a default brake was ever set or removed.
+pub fn is_brake_decided(view: &dyn StateView) -> Result<bool, Fault> {
+    Ok(decoded(view, &BrakeRow::key(&ALL_TENANTS), BrakeRow::decode)?.is_some())
+}
+
+/// Returns a tenant's use of the brake. Without one, it has the waiting erasures of all tenants.
+pub fn brake_use(view: &dyn StateView, tenant: Option<&Kid>) -> Result<BrakeUse, Fault> {
+    let key = BrakeUse::key(tenant.unwrap_or(&ALL_TENANTS));
+    Ok(decoded(view, &key, BrakeUse::decode)?.unwrap_or_default())
+}
+
+/// Returns the brake, if it would hold the tenant's next erasure.
+pub fn engaged_brake(view: &dyn StateView, tenant: &Kid, now: TimeMs) -> Result<Option<Brake>, Fault> {
+    let used = brake_use(view, Some(tenant))?.used(now);
+    Ok(brake(view, Some(tenant))?.filter(|brake| used >= brake.per_hour))
+}
+
+/// Returns how the brake holds an erasure, if it does.
+pub fn braked(view: &dyn StateView, erasure: &ErasureRow) -> Result<Option<BrakedRow>, Fault> {
+    decoded(
+        view,
+        &BrakedRow::key(&erasure.tenant, erasure.number),
+        BrakedRow::decode,
+    )
+}
+
+/// Returns the erasures that the brake holds, oldest first, starting at a number among the tenant's erasures.
+pub fn braked_erasures(
+    view: &dyn StateView,
+    tenant: &Kid,
+    from: u64,
+    rows_max: usize,
+) -> Result<Vec<ErasureId>, Fault> {
+    let end = table::after_prefix(&table::key(table::BRAKED, &[tenant.as_bytes()]));
+    let rows = range(view, &BrakedRow::key(tenant, from), &end, false, rows_max)?;
+    rows.iter()
+        .map(|(_, row)| Ok(BrakedRow::decode(row)?.id))
+        .collect()
+}
+
+/// Returns how often a hold was shortened without being removed. Timers must be read again when it changes.
+pub fn holds_shortened(view: &dyn StateView) -> Result<u64, Fault> {
+    Ok(decoded(view, &[table::HOLDS_SHORTENED], index_of)?.unwrap_or_default())
+}

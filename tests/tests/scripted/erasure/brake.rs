@@ -1,0 +1,191 @@
+//! The brake on mass erasure, as described in docs/dpo/brake.md.
+
+use std::time::Duration;
+
+use eunoe_client::erasure_types::ErasureState;
+use eunoe_tests::wait::until_true;
+use serde_json::{Value, json};
+
+use crate::cluster::{Cluster, run};
+use crate::common::erasure::wait_for;
+use crate::common::rights::hold;
+use crate::common::scenario::string;
+use crate::common::tenant::Tenant;
+
+const CANCEL: &str = "erasure cancel-braked --requester-role platform";
+
+async fn braked_shop<'a>(cluster: &'a Cluster, options: &str) -> Tenant<'a> {
+    let shop = Tenant::with_policy(cluster, "shop").await;
+    shop.run(&format!("cluster set-erasure-brake {options}")).await;
+    shop
+}
+
+/// Erases a person urgently, as the platform.
+async fn erase(shop: &Tenant<'_>, person: &str) -> Value {
+    shop.run(&format!("subject erase {person} --urgent --role platform"))
+        .await
+}
+
+async fn until_destroyed(shop: &Tenant<'_>, erasure: &Value) {
+    let client = shop.cluster.client(shop.name).await;
+    wait_for(&client, &string(erasure, "request"), ErasureState::Destroyed).await;
+}
+
+async fn status(shop: &Tenant<'_>, erasure: &Value) -> Value {
+    shop.run(&format!("erasure show {}", string(erasure, "request")))
+        .await["status"]
+        .clone()
+}
+
+async fn until_readable(shop: &Tenant<'_>, chat: &str) {
+    until_true("the cancellation is complete", async || {
+        shop.lines(&format!("read {chat}")).await[0]["text"] == "help"
+    })
+    .await;
+}
+
+#[test]
+fn one_command_brings_back_all_beyond_the_budget_with_their_consents_and_holds() {
+    run(async |cluster| {
+        let shop = braked_shop(cluster, "--per-hour 1").await;
+        let mut chats = Vec::new();
+        for person in ["anna", "bert", "cleo", "dora"] {
+            chats.push(shop.marketing_chat(person).await);
+        }
+        let placed = shop.run(&hold("dora")).await;
+        let consents = shop.lines("consent list bert").await;
+
+        let within = erase(&shop, "anna").await;
+        assert_eq!(within.get("braked"), None);
+        for person in ["bert", "cleo"] {
+            let beyond = erase(&shop, person).await;
+            assert_eq!(
+                (&beyond["status"], &beyond["braked"]),
+                (&json!("FENCED"), &json!(true))
+            );
+        }
+        shop.assert_refused("subject erase dora --urgent --role platform", "LEGAL_HOLD")
+            .await;
+        shop.assert_texts(&chats[1], &["-", "-"]).await;
+        until_destroyed(&shop, &within).await;
+        assert_eq!(shop.run("erasure brake").await["waiting"], 2);
+        until_true("the audit events report the brake", async || {
+            let events = shop.lines("audit events").await;
+            events
+                .iter()
+                .filter(|event| event["event.reason"] == "BRAKED")
+                .count()
+                == 2
+        })
+        .await;
+
+        assert_eq!(shop.run(&format!("{CANCEL} --dry-run")).await["selected"], 3);
+        assert_eq!(
+            shop.run("erasure cancel-braked --requester-role dpo").await["cancelled"],
+            0
+        );
+        assert_eq!(
+            shop.run(&format!("{CANCEL} --since 2099-01-01")).await["cancelled"],
+            0
+        );
+        assert_eq!(shop.run(CANCEL).await, json!({"cancelled": 3, "refused": 0}));
+        assert_eq!(shop.lines("hold deferred").await, [] as [Value; 0]);
+        assert_eq!(shop.run("hold list").await["hold"], placed["hold"]);
+        for chat in &chats[1..] {
+            until_readable(&shop, chat).await;
+            shop.assert_texts(chat, &["help", "offer"]).await;
+        }
+        assert_eq!(shop.lines("consent list bert").await, consents);
+        assert_eq!(shop.run("erasure brake").await["waiting"], 0);
+    });
+}
+
+#[test]
+fn a_braked_erasure_is_destroyed_when_its_hold_ends_or_another_dpo_releases_it() {
+    run(async |cluster| {
+        let shop = braked_shop(cluster, "--per-hour 0 --hold 120").await;
+        shop.chat("anna").await;
+        let waiting = erase(&shop, "anna").await;
+        cluster.world.advance(Duration::from_secs(90)).await;
+        assert_eq!(status(&shop, &waiting).await, "FENCED");
+        cluster.world.advance(Duration::from_secs(30)).await;
+        until_destroyed(&shop, &waiting).await;
+
+        shop.run("cluster set-erasure-brake --per-hour 0").await;
+        shop.chat("bert").await;
+        let dora = shop.token("dpo", "dora").await;
+        let own = shop.run(&format!("subject erase bert --urgent {dora}")).await;
+        let refused = shop.error(&format!("erasure release-braked {dora}")).await;
+        assert!(string(&refused, "message").contains("another DPO"), "{refused}");
+        shop.assert_refused("erasure release-braked --role platform", "ROLE")
+            .await;
+        assert_eq!(status(&shop, &own).await, "FENCED");
+        let emil = shop.token("dpo", "emil").await;
+        assert_eq!(
+            shop.run(&format!("erasure release-braked {emil}")).await["released"],
+            1
+        );
+        until_destroyed(&shop, &own).await;
+        assert_eq!(shop.run("erasure brake").await["waiting"], 0);
+    });
+}
+
+#[test]
+fn the_stopped_caller_can_neither_hasten_its_erasures_nor_make_them_final() {
+    run(async |cluster| {
+        let shop = braked_shop(cluster, "--per-hour 0").await;
+        let chats = [shop.chat("anna").await, shop.chat("bert").await];
+        let erase_chat = async |chat: &str| {
+            shop.output(&format!("conversation erase {chat} --urgent --role platform"))
+                .await
+        };
+        // A part before its whole, a part after its whole, and each request twice.
+        for _ in 0..2 {
+            erase_chat(&chats[0]).await;
+            erase(&shop, "anna").await;
+            erase(&shop, "bert").await;
+            erase_chat(&chats[1]).await;
+        }
+        cluster.world.advance(Duration::from_secs(30)).await;
+        assert_eq!(shop.run(CANCEL).await["refused"], 0);
+        for chat in &chats {
+            until_readable(&shop, chat).await;
+        }
+    });
+}
+
+#[test]
+fn a_withdrawal_takes_effect_at_once_but_its_key_waits() {
+    run(async |cluster| {
+        let shop = braked_shop(cluster, "--per-hour 0").await;
+        let chat = shop.marketing_chat("anna").await;
+        shop.run("consent withdraw anna --purpose marketing").await;
+        shop.assert_texts(&chat, &["help", "-"]).await;
+        until_true("the brake holds the purpose key", async || {
+            shop.run("erasure brake").await["waiting"] == 1
+        })
+        .await;
+        // A cancellation would undo the person's decision.
+        shop.error("erasure cancel-braked --any-requester").await;
+        shop.assert_texts(&chat, &["help", "-"]).await;
+        assert_eq!(shop.run("erasure release-braked").await["released"], 1);
+    });
+}
+
+#[test]
+fn a_tenants_own_brake_leaves_the_others_alone() {
+    run(async |cluster| {
+        let shop = braked_shop(cluster, "--per-hour 0 --for-tenant shop").await;
+        let other = Tenant::with_policy(cluster, "other").await;
+        for (tenant, is_braked) in [(&shop, true), (&other, false)] {
+            tenant.chat("anna").await;
+            assert_eq!(erase(tenant, "anna").await["braked"] == true, is_braked);
+        }
+        assert_eq!(other.run(CANCEL).await["cancelled"], 0);
+        shop.run("cluster set-erasure-brake --clear --for-tenant shop")
+            .await;
+        shop.chat("bert").await;
+        assert_eq!(erase(&shop, "bert").await.get("braked"), None);
+        assert_eq!(shop.run("erasure brake").await["waiting"], 1);
+    });
+}
