@@ -11,3 +11,17 @@ if ! timeout 600 bash -euo pipefail "$work/page.sh" 2>&1 | tee "$work/output"; t
 fi
 # The last command of the page reads the first message.
 tail -n 1 "$work/output" | grep -qF 'Guten Tag!'
+
+# With a witness, which the page only links to, the cluster has nothing left to warn about.
+export EUNOE_CONTEXT="$PWD/cluster/clients/operator/context.toml"
+eunoe setup client cluster --role auditor
+eunoe audit policy -o policy --context cluster/clients/auditor/context.toml
+eunoe --output json witness --dir witness --name witness.example/w1 --listen 127.0.0.1:7480 \
+    --log "$(sed -n 's/^log \([^ ]*\).*/\1/p' policy)" >witness.json &
+timeout 30 sh -c 'until [ -s witness.json ]; do sleep 1; done'
+key="$(sed -n 's/.*"key":"\([^"]*\)".*/\1/p' witness.json)"
+for id in 1 2 3 4; do
+    printf '[[audit.witnesses]]\nkey = "%s"\nurl = "http://127.0.0.1:7480"\n' "$key" >>"cluster/node-$id/eunoed.toml"
+done
+sed -n '/^for id in 1 2 3 4/,/^done/p' "$work/page.sh" | bash -euo pipefail
+timeout 120 sh -c 'until eunoe doctor --strict >doctor; do sleep 2; done' || { cat doctor && exit 1; }

@@ -37,6 +37,8 @@ pub(super) struct Release {
     /// The authorities that nodes and clients trust, in PEM. If it is empty, they trust their Secrets' `ca.crt`.
     pub(super) trust_bundle: String,
     pub(super) replicas: Option<Replicas>,
+    /// Whether the nodes create a replica table by themselves, and those beyond its number stay spares.
+    pub(super) recommended: bool,
     /// Empty to let the cluster choose, and `None` to keep what an operator has set.
     pub(super) leader_site: Option<String>,
     pub(super) storage_size: String,
@@ -122,9 +124,12 @@ impl Release {
         self.nodes.iter().any(|node| node.id == id)
     }
 
-    /// Returns how many nodes vote in the control group. With a replica table, more would only slow it down.
+    /// Returns how many nodes vote in the control group. With a replica table, more would only slow it down. A node
+    /// that does not vote is a spare, which takes over the vote of a lost one.
     pub(super) fn voters_max(&self) -> usize {
-        match self.replicas {
+        match &self.replicas {
+            Some(replicas) if self.recommended => replicas.count as usize,
+            None if self.recommended => 3,
             Some(_) => 5,
             None => 7,
         }

@@ -13,6 +13,7 @@ mod observer;
 pub mod peer_handler;
 pub mod quarantine;
 pub mod readiness;
+mod recommended;
 pub mod replicas;
 pub mod residency;
 mod retention;

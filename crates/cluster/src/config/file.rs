@@ -38,6 +38,11 @@ pub(super) struct File {
     /// Relaxes requirements that a developer's machine cannot meet (locked memory).
     #[serde(default)]
     development: bool,
+    /// Turns on the recommended protections. It requires `backup.interval_s`, and is the default of
+    /// `limits.require_policy`. When this node leads, it sets a brake of 100 erasures an hour with a hold of 72 hours,
+    /// unless a default brake was ever set or removed, and creates a replica table once there are three voters.
+    #[serde(default)]
+    recommended: bool,
     /// Joins an existing cluster instead of bootstrapping one.
     #[serde(default)]
     join: bool,
@@ -169,6 +174,7 @@ impl File {
             data_dir: self.data_dir,
             data_groups: self.data_groups,
             development: self.development,
+            recommended: self.recommended,
             join: self.join,
             recovery: self.recovery,
             restored: self.restored,
@@ -179,7 +185,7 @@ impl File {
             issuers: self.identity.read()?,
             members,
             log: self.log.read()?,
-            limits: self.limits.read(machine),
+            limits: self.limits.read(machine, self.recommended),
             erasure: self.erasure.read()?,
             telemetry: self.telemetry.read()?,
             vault: self.vault.read(self.node_id)?,

@@ -198,12 +198,12 @@ pub(super) struct LimitsFile {
     /// reserve off. Default: a tenth of the volume and at least 2 GiB, or 192 MiB on a development node.
     disk_reserve_bytes: Option<u64>,
     /// Refuses to store or serve the content of a tenant without a processing policy, which has no purpose check and
-    /// no access ledger. Erasure and a person's export keep working. Set it on every node.
+    /// no access ledger. Erasure and a person's export keep working. Set it on every node. Default: `recommended`.
     require_policy: Option<bool>,
 }
 
 impl LimitsFile {
-    pub(super) fn read(self, mut machine: Machine) -> Limits {
+    pub(super) fn read(self, mut machine: Machine, is_recommended: bool) -> Limits {
         if let Some(bytes) = self.memory_bytes {
             machine.memory_bytes = bytes;
         }
@@ -244,7 +244,7 @@ impl LimitsFile {
             },
             uploads_kept_s: self.uploads_kept_s.unwrap_or(default.uploads_kept_s),
             disk_reserve_bytes: self.disk_reserve_bytes,
-            require_policy: self.require_policy.unwrap_or(default.require_policy),
+            require_policy: self.require_policy.unwrap_or(is_recommended),
         }
     }
 }

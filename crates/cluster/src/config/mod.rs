@@ -59,6 +59,8 @@ pub struct Config {
     pub data_groups: u32,
     /// Relaxes requirements that a developer's machine cannot meet (locked memory).
     pub development: bool,
+    /// Whether this node sets the brake and creates the replica table when it leads.
+    pub recommended: bool,
     /// Join an existing cluster instead of bootstrapping one.
     pub join: bool,
     /// Store only a share of the root. Such a node joins an existing cluster.
@@ -273,6 +275,11 @@ impl Config {
             !self.offers_vault_copies() || self.vault != VaultConfig::File,
             "backup.vault_copies",
             "needs a `transit` or `pkcs11` vault: the copy of a `file` vault would undo erasures",
+        )?;
+        require(
+            !self.recommended || self.recovery || self.schedules_backups(),
+            "recommended",
+            "requires scheduled backups: add a `[backup]` table with `interval_s = 60`",
         )?;
         self.check_members()?;
         self.web.check(self)?;

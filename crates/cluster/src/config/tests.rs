@@ -425,3 +425,18 @@ fn web_origins_must_be_in_browser_form() {
         "web.origins requires identity.oidc or identity.issuers: browser clients authenticate with a token"
     );
 }
+
+#[test]
+fn the_recommended_settings_require_scheduled_backups_and_a_policy() {
+    let parse = |tables: &str| Config::parse(&format!("recommended = true\n{GOOD}\n{tables}"));
+    let unscheduled = "[backup]\nsite = \"de/fra/fra9\"\ndirectory = \"/mnt/backup\"\n";
+    for tables in ["", unscheduled] {
+        let error = parse(tables).unwrap_err().to_string();
+        assert!(error.contains("requires scheduled backups"), "{error}");
+    }
+    let scheduled = format!("{unscheduled}interval_s = 60\n");
+    assert!(parse(&scheduled).unwrap().limits.require_policy);
+    let exempted = parse(&format!("{scheduled}[limits]\nrequire_policy = false"));
+    assert!(!exempted.unwrap().limits.require_policy);
+    assert!(!Config::parse(GOOD).unwrap().limits.require_policy);
+}

@@ -3,9 +3,11 @@
 mod authorities;
 mod backups;
 mod disaster;
+mod erasures;
 mod links;
 mod quorums;
 mod receipts;
+mod recommended;
 mod replicas;
 
 use std::collections::BTreeSet;
@@ -16,12 +18,10 @@ use eunoe_proto::accountability::Finding;
 use eunoe_proto::cluster::{GetStatusResponse as Status, Node, NodeState, Tolerance};
 use eunoe_rights::accountability::reports::finding::Check;
 
+pub use erasures::Erasures;
+
 /// Clock offset from which a node gets a warning.
 const OFFSET_MS: u64 = 5_000;
-/// Age from which an erasure that is not re-keyed gets a warning.
-const FENCE_MS: u64 = 3_600_000;
-/// Age from which ciphertext that is not purged gets a warning.
-const UNPURGED_S: u64 = 86_400;
 const ROLLED_BACK: &str = "Erased people may be readable again. Keep all disks, and follow \"A rolled-back cluster\" in the manual.";
 
 /// Returns the nodes that are members of the cluster.
@@ -153,31 +153,6 @@ fn clocks(status: &Status) -> Vec<Finding> {
     check.or_passed("The clocks agree.")
 }
 
-fn erasures(status: &Status, fence_age_ms: u64) -> Vec<Finding> {
-    let mut check = Check::new("erasures", "");
-    if fence_age_ms > FENCE_MS {
-        let message = format!(
-            "An erasure has been FENCED for {} minutes.",
-            fence_age_ms / 60_000
-        );
-        check.warn(
-            message,
-            "Unless `erasure.epoch_period_s` is that long, check the leader's log for a failing re-key.",
-        );
-    }
-    if status.oldest_dead_seconds > UNPURGED_S {
-        let message = format!(
-            "Erased ciphertext has not been purged for {} hours.",
-            status.oldest_dead_seconds / 3_600
-        );
-        check.warn(
-            message,
-            "Find the node with `eunoe erasure show ID`, and bring it back or remove it.",
-        );
-    }
-    check.or_passed("No erasure is waiting unusually long for its re-key or purge.")
-}
-
 fn version(status: &Status) -> Vec<Finding> {
     let mut check = Check::new("version", "");
     if status.cluster_version < eunoe_core::CLUSTER_VERSION {
@@ -193,10 +168,17 @@ fn version(status: &Status) -> Vec<Finding> {
     check.or_passed(format!("The cluster version is {}.", status.cluster_version))
 }
 
-/// Runs every check on a status. `fence_age_ms` is how long the oldest fenced erasure has waited.
-pub fn findings(status: &Status, config: &Config, fence_age_ms: u64) -> Vec<Finding> {
+/// Runs every check on a status.
+pub fn findings(status: &Status, config: &Config, erasures: &Erasures) -> Vec<Finding> {
     let survival = status.survival.clone().unwrap_or_default();
     let retention = std::env::var(disaster::VOLUME_RETENTION).ok();
+    let protections = recommended::Protections {
+        requires_policy: config.limits.require_policy,
+        schedules_backups: config.schedules_backups(),
+        retains_volumes: retention.as_ref().is_none_or(|it| it == "retained"),
+        has_brake: erasures.brake.is_some(),
+        has_replica_table: status.replication.is_some(),
+    };
     let findings = [
         nodes(status),
         links::check(status),
@@ -210,7 +192,9 @@ pub fn findings(status: &Status, config: &Config, fence_age_ms: u64) -> Vec<Find
         backups::backups(status, &survival, env::now().0),
         disaster::check(status.backups.as_ref(), retention.as_deref()),
         clocks(status),
-        erasures(status, fence_age_ms),
+        erasures::progress(status, erasures),
+        erasures::brake(erasures),
+        recommended::check(protections, config.recommended),
         version(status),
     ];
     findings.concat()

@@ -71,6 +71,7 @@ pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId], moves: bool) -> Confi
         data_dir: PathBuf::new(),
         data_groups: DATA_GROUPS,
         development: true,
+        recommended: false,
         join,
         recovery: false,
         restored: false,

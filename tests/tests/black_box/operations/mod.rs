@@ -6,6 +6,7 @@ pub(crate) mod key_servers;
 mod lifecycle;
 mod outages;
 pub(crate) mod quota;
+mod recommended;
 mod reflection;
 mod runbook;
 mod scrub;

@@ -12,7 +12,7 @@ use serde_json::Value;
 use tokio::process::{Child, Command};
 
 pub(super) const OPERATOR: &str = "--context c/clients/operator/context.toml";
-const PLATFORM: &str = "--context c/clients/platform-acme/context.toml --tenant acme";
+pub(super) const PLATFORM: &str = "--context c/clients/platform-acme/context.toml --tenant acme";
 
 pub(super) async fn eunoe(dir: &Path, line: &str) -> Output {
     let mut command = Command::new(programs::eunoe());
@@ -33,7 +33,7 @@ pub(super) async fn succeeds(dir: &Path, line: &str) -> Value {
     serde_json::from_slice(&output.stdout).expect("the output is one JSON object")
 }
 
-async fn is_refused(dir: &Path, line: &str, reason: &str) {
+pub(super) async fn is_refused(dir: &Path, line: &str, reason: &str) {
     let output = eunoe(dir, line).await;
     let error = String::from_utf8_lossy(&output.stderr);
     assert!(

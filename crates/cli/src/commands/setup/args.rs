@@ -185,6 +185,13 @@ pub(crate) struct ClusterArgs {
     /// clients on PORT (default 7400), and for peers and probes on the next two ports
     #[arg(required = true, value_name = "ADDRESS[:PORT]=SITE", value_parser = Location::parse)]
     pub(super) locations: Vec<Location>,
+    /// Require a policy of every tenant, back up every minute, brake mass erasures, and keep three replicas. The first
+    /// three nodes vote, and further ones are spares
+    #[arg(long, requires = "backup")]
+    pub(super) recommended: bool,
+    /// TOML file with the [backup] table that every node gets
+    #[arg(long, value_name = "FILE")]
+    pub(super) backup: Option<PathBuf>,
     /// Permanent identity of the data, as 32 hex digits [default: random]
     #[arg(long, value_parser = realm)]
     pub(super) realm: Option<String>,

@@ -11,12 +11,14 @@ use eunoe_types::Role;
 use serde_json::{Value, json};
 
 use super::args::ClusterArgs;
-use super::inventory::{Inventory, client_dir, node_dir};
+use super::inventory::{Inventory, Node, client_dir, node_dir};
 use super::location::Location;
-use super::{clients, directory, nodes};
+use super::{backup, clients, directory, nodes};
 
 /// The most nodes that can bootstrap a cluster.
 const INITIAL_NODES_MAX: usize = 7;
+/// With the recommended settings, as many nodes vote as each group has replicas.
+const RECOMMENDED_VOTERS: usize = 3;
 const OPERATOR: &str = "operator";
 
 pub(super) fn run(output: Output, arguments: ClusterArgs) -> Result<(), Failure> {
@@ -27,6 +29,11 @@ pub(super) fn run(output: Output, arguments: ClusterArgs) -> Result<(), Failure>
             "a cluster starts with at most {INITIAL_NODES_MAX} nodes"
         )));
     }
+    let recommended = arguments.recommended;
+    if recommended && locations.len() < RECOMMENDED_VOTERS {
+        return Err(Failure::usage("--recommended needs at least three nodes"));
+    }
+    let backup = arguments.backup.map(|file| backup::read(&file, recommended));
     let realm = match arguments.realm {
         Some(realm) => realm,
         None => hex(&random::<16>()?),
@@ -35,6 +42,8 @@ pub(super) fn run(output: Output, arguments: ClusterArgs) -> Result<(), Failure>
         realm,
         policy: arguments.policy,
         data_groups: arguments.data_groups,
+        recommended,
+        backup: backup.transpose()?,
         config_dir: arguments.config_dir,
         data_dir: arguments.data_dir,
         last_id: 0,
@@ -54,6 +63,15 @@ pub(super) fn run(output: Output, arguments: ClusterArgs) -> Result<(), Failure>
     report(output, &dir, &inventory)
 }
 
+/// Returns the nodes that bootstrap the cluster, and those that join it afterwards.
+fn voters_and_spares(inventory: &Inventory) -> (&[Node], &[Node]) {
+    let most = match inventory.recommended {
+        true => RECOMMENDED_VOTERS,
+        false => INITIAL_NODES_MAX,
+    };
+    inventory.nodes.split_at(most.min(inventory.nodes.len()))
+}
+
 fn fill(inventory: &mut Inventory, dir: &Path, locations: &[Location]) -> Result<(), Failure> {
     let signer = Signer::create(dir, &inventory.realm, "Eunoe authority", AUTHORITY_VALIDITY)?;
     for location in locations {
@@ -64,8 +82,17 @@ fn fill(inventory: &mut Inventory, dir: &Path, locations: &[Location]) -> Result
         inventory.nodes.push(node);
     }
     // Every configuration pins the keys of all initial nodes.
-    for node in &inventory.nodes {
-        nodes::configure(inventory, dir, &node_dir(dir, node.id), node, false)?;
+    let (voters, spares) = voters_and_spares(inventory);
+    let mut initial = Inventory {
+        nodes: voters.to_vec(),
+        ..inventory.clone()
+    };
+    for node in voters {
+        nodes::configure(&initial, dir, &node_dir(dir, node.id), node, false)?;
+    }
+    for node in spares {
+        initial.nodes = [voters, std::slice::from_ref(node)].concat();
+        nodes::configure(&initial, dir, &node_dir(dir, node.id), node, true)?;
     }
     clients::create(
         inventory,
@@ -94,7 +121,13 @@ fn report(output: Output, dir: &Path, inventory: &Inventory) -> Result<(), Failu
         .iter()
         .map(|node| nodes::describe(dir, node))
         .collect();
-    let json = json!({"realm": inventory.realm, "nodes": described, "context": context, "secrets": secrets});
+    let mut json =
+        json!({"realm": inventory.realm, "nodes": described, "context": context, "secrets": secrets});
+    let (_, spares) = voters_and_spares(inventory);
+    let additions = Vec::from_iter(spares.iter().map(|node| nodes::add_command(dir, node)));
+    if !additions.is_empty() {
+        json["add_spares"] = json!(additions);
+    }
     output::result(output, &json, || {
         let lines: Vec<String> = inventory
             .nodes
@@ -102,8 +135,14 @@ fn report(output: Output, dir: &Path, inventory: &Inventory) -> Result<(), Failu
             .map(|node| nodes::line(dir, node))
             .collect();
         let growth = match inventory.nodes.len() {
-            0..=3 => "",
-            _ => "\nEvery node stores all data until you run `eunoe cluster set-replicas 3`",
+            0..=3 => String::new(),
+            _ if inventory.recommended => {
+                format!(
+                    "\nOnce all nodes run, add the spares:\n  {}",
+                    additions.join("\n  ")
+                )
+            }
+            _ => "\nEvery node stores all data until you run `eunoe cluster set-replicas 3`".to_owned(),
         };
         format!(
             "realm {}\n{}\noperator context: {context}\nsecret: {}\n\

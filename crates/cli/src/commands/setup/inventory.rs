@@ -23,6 +23,10 @@ pub(super) struct Inventory {
     pub(super) policy: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) data_groups: Option<u32>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) recommended: bool,
+    /// The `[backup]` table of new nodes.
+    pub(super) backup: Option<toml::Table>,
     pub(super) config_dir: String,
     pub(super) data_dir: String,
     /// The highest node id so far, including forgotten nodes. Ids are never reused.

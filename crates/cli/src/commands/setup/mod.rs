@@ -3,6 +3,7 @@
 
 mod args;
 mod authority;
+mod backup;
 mod clients;
 mod cluster;
 mod directory;

@@ -28,10 +28,13 @@ struct Config<'a> {
     data_dir: PathBuf,
     #[serde(skip_serializing_if = "Option::is_none")]
     data_groups: Option<u32>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    recommended: bool,
     join: bool,
     placement: Placement<'a>,
     listen: Listen<'a>,
     tls: Tls,
+    backup: Option<&'a toml::Table>,
     members: Vec<Member<'a>>,
 }
 
@@ -58,16 +61,32 @@ pub(super) fn add(output: Output, dir: &Path, location: &Location) -> Result<(),
     json["certificate"] = json!(certificate);
     output::result(output, &json, || {
         let own = own.display();
+        let vote = match inventory.recommended {
+            true => format!(
+                "It is then a spare. If there are fewer than three voters, run `eunoe cluster promote {id}`"
+            ),
+            false => format!(
+                "  eunoe cluster promote {id}\n\
+                 Three or five voters are enough. After `eunoe cluster set-replicas 3`, a node adds capacity without a vote"
+            ),
+        };
         format!(
-            "{}\nnext: copy {own} to the node, start it, delete the secret {own}/{KEY} here, and run\n  \
-             eunoe cluster add --certificate {} --client {} --peer {}\n  eunoe cluster promote {id}\n\
-             Three or five voters are enough. After `eunoe cluster set-replicas 3`, a node adds capacity without a vote",
+            "{}\nnext: copy {own} to the node, start it, delete the secret {own}/{KEY} here, and run\n  {}\n{vote}",
             line(dir, &node),
-            shell_word(&certificate),
-            shell_word(&node.client),
-            shell_word(&node.peer)
+            add_command(dir, &node)
         )
     })
+}
+
+/// Returns the command that admits a node to the running cluster.
+pub(super) fn add_command(dir: &Path, node: &Node) -> String {
+    let certificate = node_dir(dir, node.id).join(CERT).display().to_string();
+    format!(
+        "eunoe cluster add --certificate {} --client {} --peer {}",
+        shell_word(&certificate),
+        shell_word(&node.client),
+        shell_word(&node.peer)
+    )
 }
 
 /// `eunoe setup forget`
@@ -150,6 +169,7 @@ pub(super) fn configure(
         site: &node.site,
         data_dir: on_machine(&inventory.data_dir),
         data_groups: inventory.data_groups,
+        recommended: inventory.recommended,
         join,
         placement: Placement {
             policy: &inventory.policy,
@@ -165,6 +185,7 @@ pub(super) fn configure(
             key: config_dir.join(KEY),
             certificate_days_max: None,
         },
+        backup: inventory.backup.as_ref(),
         members: members.collect(),
     };
     let path = own.join("eunoed.toml");

@@ -179,7 +179,12 @@ fn certify(
 
 /// Writes the configurations.
 fn configure(inventory: &Inventory, dir: &Path, plan: &Plan, settings: &Table) -> Result<(), Failure> {
-    let mut new = inventory.clone();
+    // The old node's settings are more recent than those of the first setup.
+    let mut new = Inventory {
+        recommended: false,
+        backup: None,
+        ..inventory.clone()
+    };
     for (at, node) in plan.nodes.iter().enumerate() {
         // The first node starts as a cluster of one.
         new.nodes = if at == 0 {

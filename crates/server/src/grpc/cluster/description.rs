@@ -17,6 +17,7 @@ fn settings(config: &Config) -> String {
         data_dir: _,
         data_groups,
         development,
+        recommended,
         join,
         recovery,
         restored,
@@ -62,7 +63,8 @@ fn settings(config: &Config) -> String {
     let grants = Vec::from_iter(grants.map(|(source, grant)| format!("grant.{source}: {grant}"))).join("\n");
     format!(
         "site: {site}\ndata_groups: {data_groups}\ndevelopment: {development}\njoin: {join}\nrecovery: {recovery}\n\
-         restored: {restored}\ntrusted_voters: {trusted_voters:?}\nplacement: {placement:?}\nmembers: {members}\n\
+         recommended: {recommended}\nrestored: {restored}\ntrusted_voters: {trusted_voters:?}\n\
+         placement: {placement:?}\nmembers: {members}\n\
          tls.certificate_days_max: {days}\noidc: {has_oidc}\nlog.level: {level}\ntelemetry.otlp: {has_otlp}\n\
          vault: {vault}\naudit.witnesses: {witnesses}\nbackup: {backup:?}\nweb.origins: {origins}\n\
          {grants}\n{erasure:#?}\n{limits:#?}\n"

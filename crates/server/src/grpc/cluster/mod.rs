@@ -118,10 +118,9 @@ impl Cluster {
     async fn check(&self) -> ApiResult<proto::CheckClusterResponse> {
         self.refresh_inventory().await;
         let status = self.status().await?;
-        let fenced = self.control().with_view(control::oldest_fence)??;
-        let fence_age_ms = fenced.map_or(0, |time| env::now().0.saturating_sub(time.0));
+        let erasures = self.control().with_view(doctor::Erasures::read)??;
         Ok(proto::CheckClusterResponse {
-            findings: doctor::findings(&status, &self.context.shared.config, fence_age_ms),
+            findings: doctor::findings(&status, &self.context.shared.config, &erasures),
             outdated: status.outdated,
         })
     }
