@@ -123,3 +123,6 @@ SCENARIOS: dict[str, list[Step]] = {
         Step("summaries", {"purpose": "support", "subject": ANNA["subject"]}, []),
     ],
 }
+
+# For a tenant whose brake holds every erasure.
+BRAKED = [OPEN, FIRST, Step("erase", {"urgent": True}, {"state": "fenced", "braked": True})]

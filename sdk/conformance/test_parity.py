@@ -12,7 +12,7 @@ import pytest
 from cluster import Cluster, running_cluster
 from driver import Driver
 from parity_python import PythonSdk
-from parity_scenarios import ANNA, OPEN, SCENARIOS, Json, Step
+from parity_scenarios import ANNA, BRAKED, OPEN, SCENARIOS, Json, Step
 
 ROOT = Path(__file__).resolve().parents[2]
 # Released names that the other SDK lacks. Python's `method` is part of TypeScript's `consent`.
@@ -102,7 +102,7 @@ def comparable(value: Any) -> Any:
         own.add("id")
     if value.get("code") == "INVALID_ARGUMENT":
         own.add("reason")
-    varying = {"time", "edit_time", "ticket"}
+    varying = {"time", "edit_time", "hold_end_time", "ticket"}
     return {key: "…" if key in varying else comparable(item) for key, item in value.items() if item and key not in own}
 
 
@@ -132,6 +132,16 @@ def run(sdk: Sdk, steps: list[Step]) -> Any:
 def test_a_scenario_has_the_same_results(apart: list[Sdk], scenario: str) -> None:
     python, typescript = (run(sdk, SCENARIOS[scenario]) for sdk in apart)
     assert python == typescript
+
+
+def test_both_report_a_braked_erasure(cluster: Cluster) -> None:
+    tenants = [next(TENANTS), next(TENANTS)]
+    for tenant in tenants:
+        cluster.run("policy", "apply", ROOT / "data/sample-policy.toml", "--tenant", tenant)
+        cluster.run("cluster", "set-erasure-brake", "--per-hour", "0", "--for-tenant", tenant)
+    for sdks in connected(cluster, tenants):
+        python, typescript = (run(sdk, BRAKED) for sdk in sdks)
+        assert python == typescript and "hold_end_time" in python[-1]
 
 
 def test_both_have_the_same_operations_and_a_scenario_uses_each(together: list[Sdk]) -> None:

@@ -143,6 +143,18 @@ def test_waiting_for_an_erasure_ends_at_a_timeout_or_a_cancellation(client, chat
     assert [it.id for it in client.erasures()] == [erasure.id] and texts(client, chat) == ["kept"]
 
 
+def test_a_braked_erasure_says_until_when_it_waits(cluster, context, client, chat):
+    cluster.run("cluster", "set-erasure-brake", "--per-hour", "0", "--for-tenant", context.tenant)
+    erasure = client.conversation(purpose="support", id=chat).erase(urgent=True)
+    until = erasure["hold_end_time"]
+    assert erasure["braked"] and round((datetime.fromisoformat(until) - datetime.now(UTC)) / timedelta(hours=1)) == 72
+    assert client.wait_for_erasure(erasure["id"], state="fenced", timeout=120).braked
+    with pytest.raises(errors.DeadlineExceededError, match=f"WAIT_TIMED_OUT.*brake keeps its keys until {until}"):
+        client.wait_for_erasure(erasure["id"], timeout=0.1)
+    cluster.run("erasure", "release-braked", "--tenant", context.tenant)
+    assert not client.wait_for_erasure(erasure["id"], timeout=120).braked
+
+
 @pytest.mark.parametrize(
     "role, service, rpc, request_type",
     [

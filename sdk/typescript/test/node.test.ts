@@ -142,6 +142,24 @@ test("waiting for a cancelled erasure fails", async () => {
   assert.equal((await waiting).reason, "ERASURE_CANCELLED");
 });
 
+test("only a caller with a signal waits for a braked erasure", async () => {
+  const client = await connect("braked");
+  const { id } = await create(client);
+  await cluster.eunoe("cluster", "set-erasure-brake", "--per-hour", "0", "--for-tenant", "braked");
+  const chat = await client.conversation({ purpose, id });
+  const { erasureId, braked, holdEndTime } = await chat.erase({ urgent: true });
+  assert.equal(braked, true);
+  assert.equal(Math.round((Date.parse(holdEndTime!) - Date.now()) / 3_600_000), 72);
+  const wait = (signal?: AbortSignal) => client.erasures.waitFor({ erasureId }, sdk.ErasureState.DESTROYED, { signal });
+  const released = wait(AbortSignal.timeout(120_000));
+  assert.equal((await client.erasures.waitFor({ erasureId }, sdk.ErasureState.FENCED)).braked, true);
+  const errors = [await failure(wait()), await failure(wait(AbortSignal.timeout(5_000)))];
+  assert.deepEqual(errors.map(({ reason }) => reason), ["ERASURE_BRAKED", "CALL_CANCELLED"]);
+  for (const { message } of errors) assert.ok(message.includes(`brake keeps its keys until ${holdEndTime}`), message);
+  await cluster.eunoe("erasure", "release-braked", "--tenant", "braked");
+  assert.equal((await released).braked, false);
+});
+
 test("a signal and close() end a waiting tail", async () => {
   const client = await connect("cancel");
   const { message, named } = await create(client);

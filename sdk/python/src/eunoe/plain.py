@@ -120,6 +120,10 @@ class Erasure(TypedDict):
     state: NotRequired[str]
     ticket: str
     """Keep it: nothing else can prove whom the receipt is about."""
+    braked: NotRequired[bool]
+    """Whether it exceeded the tenant's budget, and so waits until `hold_end_time` unless a DPO releases it."""
+    hold_end_time: NotRequired[str | None]
+    """Until then its keys are kept, and it can be cancelled. `None` without a hold."""
 
 
 class Participant(TypedDict):
@@ -199,8 +203,15 @@ def ack(stored: types.Ack) -> Ack:
 
 
 def erasure(response: types.RequestErasureResponse) -> Erasure:
-    state = _label(types.ErasureState.items(), response.erasure.state, "ERASURE_STATE_")
-    return Erasure(id=response.erasure.id, erasure_id=response.erasure.id, state=state, ticket=response.ticket)
+    stored = response.erasure
+    return Erasure(
+        id=stored.id,
+        erasure_id=stored.id,
+        state=_label(types.ErasureState.items(), stored.state, "ERASURE_STATE_"),
+        ticket=response.ticket,
+        braked=stored.braked,
+        hold_end_time=stored.hold_end_time.ToJsonString() if stored.HasField("hold_end_time") else None,
+    )
 
 
 def message(stored: types.Message) -> Message:

@@ -15,7 +15,15 @@ import { fold } from "./fold.js";
 import { Follower, type FollowOptions } from "./follow.js";
 import type { ConnectionState, Hub } from "./hub.js";
 import type { ConversationOptions } from "./open.js";
-import { type Label, label, type PlainAck, type PlainAttachment, type PlainMessage, plainMessage } from "./plain.js";
+import {
+  iso,
+  type Label,
+  label,
+  type PlainAck,
+  type PlainAttachment,
+  type PlainMessage,
+  plainMessage,
+} from "./plain.js";
 import { type AnnotationDraft, type Draft, draftOf, Sender } from "./sender.js";
 import { Timeline } from "./timeline.js";
 
@@ -30,6 +38,10 @@ export interface PlainErasure {
   /** Keep it: nothing else proves whom the receipt is about. */
   ticket: string;
   state: Label<typeof ErasureState>;
+  /** Whether it exceeded the tenant's budget, and so waits until `holdEndTime` unless a DPO releases it. */
+  braked?: boolean;
+  /** Until then its keys are kept, and it can be cancelled. In ISO 8601, and absent without a hold. */
+  holdEndTime?: string;
 }
 
 /** The result of `client.conversation`. */
@@ -208,7 +220,14 @@ export class OpenConversation {
     // A message that arrived after the erasure could store the visitor again.
     await this.#sender.queue;
     const { erasure, ticket } = await this.#client.erasures.request({ ...request, target }, this.#bind(options));
-    return { erasureId: erasure.id, ticket, state: label(ErasureState, erasure.state) };
+    const { id: erasureId, state, braked, holdEndTime } = erasure;
+    return {
+      erasureId,
+      ticket,
+      state: label(ErasureState, state),
+      ...(braked && { braked }),
+      ...(holdEndTime && { holdEndTime: iso(holdEndTime) }),
+    };
   }
 
   #bind(options: CallOptions | undefined): CallOptions {

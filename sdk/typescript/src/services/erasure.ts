@@ -5,7 +5,8 @@ import { prepare } from "../calls/requests.js";
 import { bind, type Service } from "../calls/service.js";
 import type { CallOptions } from "../calls/settings.js";
 import { resumable } from "../calls/stream.js";
-import { badAnswer, EunoeError, present } from "../error.js";
+import { iso } from "../conversation/plain.js";
+import { amend, badAnswer, EunoeError, present } from "../error.js";
 import * as pb from "../generated/eunoe/erasure/v1/erasure_pb.js";
 import { type Items, items } from "../pages.js";
 
@@ -34,7 +35,8 @@ export interface Erasures extends Service<typeof pb.ErasureService, "requestEras
   readonly watch: Items<Init<typeof pb.WatchErasureRequestSchema>, pb.Erasure>;
   /**
    * Waits until the erasure has reached `state` or a later one, and fails with `ERASURE_CANCELLED` if it is
-   * cancelled instead. To limit the wait, pass `AbortSignal.timeout(ms)` as the signal.
+   * cancelled instead. To limit the wait, pass `AbortSignal.timeout(ms)` as the signal. The brake may hold an
+   * erasure for days, so without a signal the wait for a `braked` one fails at once with `ERASURE_BRAKED`.
    */
   waitFor(
     request: Init<typeof pb.WatchErasureRequestSchema>,
@@ -54,17 +56,39 @@ export function bindErasures(pool: Pool): Erasures {
     },
     list: items(rpcs.listErasures, (page) => page.erasures),
     watch: (request, options) => watch(pool, request, options),
-    async waitFor(request, state, options) {
-      for await (const erasure of watch(pool, request, options)) {
-        if (erasure.state >= pb.ErasureState.CANCELLING && state < pb.ErasureState.CANCELLING) {
-          const description = "the erasure was cancelled";
-          throw new EunoeError({ code: "FAILED_PRECONDITION", reason: "ERASURE_CANCELLED", description });
-        }
-        if (erasure.state >= state) return erasure;
-      }
-      throw badAnswer("the erasure ended without reaching that state");
-    },
+    waitFor: (request, state, options) => waitFor(watch(pool, request, options), state, options?.signal),
   };
+}
+
+async function waitFor(
+  changes: AsyncIterable<pb.Erasure>,
+  state: pb.ErasureState,
+  signal: AbortSignal | undefined,
+): Promise<pb.Erasure> {
+  let delay: string | undefined;
+  try {
+    for await (const erasure of changes) {
+      if (erasure.state >= pb.ErasureState.CANCELLING && state < pb.ErasureState.CANCELLING) {
+        const description = "the erasure was cancelled";
+        throw new EunoeError({ code: "FAILED_PRECONDITION", reason: "ERASURE_CANCELLED", description });
+      }
+      if (erasure.state >= state) return erasure;
+      delay = erasure.braked ? describeBrake(erasure) : undefined;
+      if (delay !== undefined && signal === undefined && state < pb.ErasureState.CANCELLING) {
+        const description = `${delay}; pass a signal to wait`;
+        throw new EunoeError({ code: "FAILED_PRECONDITION", reason: "ERASURE_BRAKED", description, retryable: true });
+      }
+    }
+  } catch (error) {
+    if (delay === undefined || !(error instanceof EunoeError) || error.reason !== "CALL_CANCELLED") throw error;
+    throw amend(error, { description: `${error.description}; ${delay}` });
+  }
+  throw badAnswer("the erasure ended without reaching that state");
+}
+
+function describeBrake({ holdEndTime }: pb.Erasure): string {
+  const until = iso(holdEndTime);
+  return `the erasure is fenced, but the tenant's brake keeps its keys until ${until} unless a DPO releases it`;
 }
 
 async function* watch(

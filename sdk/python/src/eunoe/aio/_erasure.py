@@ -13,6 +13,13 @@ _POLL_SECONDS = 0.5
 _CANCELLED = (types.ErasureState.ERASURE_STATE_CANCELLING, types.ErasureState.ERASURE_STATE_CANCELLED)
 
 
+def _delay(erasure: types.Erasure) -> str:
+    if not erasure.braked:
+        return "the erasure is still in progress"
+    until = erasure.hold_end_time.ToJsonString()
+    return f"the erasure is fenced, but the tenant's brake keeps its keys until {until} unless a DPO releases it"
+
+
 class Erasures(Base):
     async def erase_subject(
         self,
@@ -80,7 +87,7 @@ class Erasures(Base):
         """Waits until an erasure has reached `state` or a later one.
 
         Fails with the reason `CANCELLED` if it is cancelled, and with `WAIT_TIMED_OUT` after `timeout` seconds.
-        The erasure continues after a timeout.
+        The erasure continues after a timeout. One that is `braked` may stay FENCED for days.
         """
         wanted = _arguments.enum(types.ErasureState, state, "state")
         until = time.monotonic() + timeout
@@ -91,7 +98,7 @@ class Erasures(Base):
             if erasure.state >= wanted:
                 return erasure
             if not (left := until - time.monotonic()) > 0:
-                raise DeadlineExceededError("WAIT_TIMED_OUT", "the erasure is still in progress", retryable=True)
+                raise DeadlineExceededError("WAIT_TIMED_OUT", _delay(erasure), retryable=True)
             await sleep(min(left, _POLL_SECONDS))
 
     async def receipt(self, erasure_id: str, *, ticket: str = "") -> types.GetReceiptResponse:
