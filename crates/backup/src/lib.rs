@@ -36,7 +36,7 @@ pub use damage::Damage;
 pub use destination::{Destination, DestinationLocation};
 pub use error::{BackupError, FULL};
 pub use listing::{ListedBackupSet, newest_if_damaged};
-pub use manifest::{Header, Part, SetManifest, Shared, SharedPart};
+pub use manifest::{Header, Part, SetManifest, Shared, SharedPart, sha256};
 pub use s3::{KeyFiles, KeyId, S3Credentials, S3Location, read_secret};
 pub use series::{Base, Removal, Reuse, SeriesContents, SeriesIndex};
 pub use transfer::{Source, Stored, WrittenBackupSet};

@@ -21,6 +21,11 @@ const HASH_BYTES: usize = 32;
 /// The maximum number of groups in one backup set.
 const PARTS_MAX: usize = DATA_GROUPS_MAX as usize;
 
+/// Returns the digest by which the cluster records a manifest, or another document of a restore.
+pub fn sha256(bytes: &[u8]) -> [u8; HASH_BYTES] {
+    Sha256::digest(bytes).into()
+}
+
 /// The metadata of a backup set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header {
@@ -262,7 +267,7 @@ impl SetManifest {
                 e.varint(group.0.into()).varint(saved.0);
             }
         }
-        let hash: [u8; HASH_BYTES] = Sha256::digest(e.as_slice()).into();
+        let hash = sha256(e.as_slice());
         e.fixed(&hash);
         e.finish()
     }

@@ -11,7 +11,6 @@ use eunoe_core::control::{self, Command, Decommission, EvidenceKind};
 use eunoe_types::{Fault, NodeId, TimeMs};
 use eunoe_vault::VaultError;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest as _, Sha256};
 
 use crate::context::NodeContext;
 use crate::env;
@@ -77,7 +76,7 @@ impl StoredEvidence {
         }
         Ok(evidence.map(|evidence| Self {
             evidence,
-            sha256: Sha256::digest(&text).into(),
+            sha256: eunoe_backup::sha256(text.as_bytes()),
         }))
     }
 

@@ -40,6 +40,9 @@ fn status(awaits_export: bool, with: &[u64], without: &[u64]) -> Value {
         "with_destination": with,
         "without_destination": without,
         "without_last_export": [],
+        "uses_vault_copies": false,
+        "vault_copies_exported": false,
+        "without_vault_copy": [],
     })
 }
 
