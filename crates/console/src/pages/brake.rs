@@ -1,6 +1,9 @@
 //! Releases or cancels the erasures that the brake holds, after a page that counts them.
 
+use std::time::SystemTime;
+
 use eunoe_client::erasure_types::{BrakeDecision, DecideBrakedErasuresRequest, GetErasureBrakeResponse};
+use eunoe_client::types::Timestamp;
 use maud::{Markup, html};
 
 use crate::forms::{button, field, form, hidden, irreversible, time_field};
@@ -9,7 +12,7 @@ use crate::query::Query;
 use crate::visit::Visit;
 use crate::widgets::{card, facts, text, time};
 
-const FIELDS: [&str; 5] = ["decision", "requester", "user", "since", "until"];
+const FIELDS: [&str; 4] = ["decision", "requester", "user", "since"];
 
 /// A notice for the list of erasures, if any wait.
 pub(super) fn notice(state: &GetErasureBrakeResponse) -> Option<Markup> {
@@ -51,6 +54,9 @@ pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
                 ("First fenced", time(state.first_fence_time)),
                 ("First hold ends", time(state.first_hold_end_time)),
             ]))
+            @if state.waiting > 0 {
+                p { strong { "If you do nothing, their keys are destroyed when their hold ends." } " Have the script stopped or its credential revoked first." }
+            }
             @if state.waiting > 0 { (form(visit, "count-braked", choices)) }
         },
     ))
@@ -82,17 +88,22 @@ fn request(query: &Query) -> Result<DecideBrakedErasuresRequest, Problem> {
 }
 
 pub(crate) async fn preview(visit: &Visit) -> Result<Markup, Problem> {
-    let request = DecideBrakedErasuresRequest {
-        dry_run: true,
-        ..request(&visit.query)?
-    };
+    let mut request = request(&visit.query)?;
+    request.dry_run = true;
+    // The decision must not cover erasures that arrive after they were counted.
+    let now = Timestamp::from(SystemTime::now());
+    let until = request
+        .until_time
+        .filter(|time| time.seconds < now.seconds)
+        .unwrap_or(now);
+    request.until_time = Some(until);
     let (consequence, label) = match request.decision() == BrakeDecision::Cancel {
         true => (
             "Their data is kept and served again. Real requests among them must be made again.",
             "Cancel the erasures",
         ),
         false => (
-            "Their keys are then destroyed, which cannot be undone.",
+            "Their keys are then destroyed, after any hold that their requests asked for. That cannot be undone.",
             "Release the erasures",
         ),
     };
@@ -101,13 +112,14 @@ pub(crate) async fn preview(visit: &Visit) -> Result<Markup, Problem> {
         .decided;
     let confirmation = html! {
         @for name in FIELDS { (hidden(name, visit.query.get(name))) }
+        (hidden("until", until.to_string().trim_end_matches('Z')))
         @if selected > 0 { (irreversible(label)) }
         a.button href="brake" { "Back" }
     };
     Ok(card(
         "What the decision covers",
         html! {
-            p { "Selected erasures: " strong { (selected) } ". " (consequence) }
+            p { "Selected erasures: " strong { (selected) } ". They were requested before " (time(Some(until))) ". " (consequence) }
             (form(visit, "decide-braked", confirmation))
         },
     ))
@@ -118,7 +130,7 @@ pub(crate) async fn decide(visit: &Visit) -> Result<Markup, Problem> {
     let (done, why) = match request.decision() == BrakeDecision::Cancel {
         true => (
             "Cancelled",
-            "Each is that of an ended purpose, has a second requester, or has begun to destroy keys.",
+            "Each follows the end of a purpose, has a second requester, or has begun to destroy keys.",
         ),
         false => (
             "Released",

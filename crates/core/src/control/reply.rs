@@ -170,6 +170,8 @@ pub enum Rejection {
     ReplicasChanged,
     /// The command names a group, a node or a number of replicas that the replica table cannot take.
     BadReplicas,
+    /// The tenant's budget of erasures is spent.
+    BudgetSpent,
 }
 
 value! { Rejection: |it, e| e.u8(it.tag()), |d| Self::from_tag(d.u8()?) }
@@ -224,6 +226,7 @@ impl Rejection {
         (112, Self::RevocationRaced),
         (120, Self::ReplicasChanged),
         (121, Self::BadReplicas),
+        (141, Self::BudgetSpent),
     ];
 
     fn tag(self) -> u8 {

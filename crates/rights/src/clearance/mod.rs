@@ -3,6 +3,8 @@
 
 pub(crate) mod open_rights;
 
+pub(crate) mod budget;
+
 use eunoe_chat::call::random_id;
 use eunoe_chat::records::Records;
 use eunoe_chat::storage::keeping::{Keeper, Keeping, Removal, Unkept};
@@ -297,7 +299,10 @@ impl Cleared {
             .control()
             .with_view(|view| control::brake(view, Some(&tenant)))??;
         let command = match brake.is_some() && self.cause.has(Duty::CountInBudget) {
-            true => Command::Brake(BrakeCommand::Request(request)),
+            true => Command::Brake(BrakeCommand::Request(
+                request,
+                budget::people(groups, tenant, target)?,
+            )),
             false => Command::RequestErasure(request),
         };
         let reply = groups.propose_control(command.encode().into()).await?;

@@ -69,10 +69,15 @@ impl Selection {
                 return Err(ApiError::invalid("requester_role", problem));
             }
         };
+        let since = optional_time("since_time", request.since_time)?;
+        let until = optional_time("until_time", request.until_time)?;
+        if since.zip(until).is_some_and(|(since, until)| until <= since) {
+            return Err(ApiError::invalid("until_time", "must be after since_time"));
+        }
         Ok(Self {
             requesters,
-            since: optional_time("since_time", request.since_time)?,
-            until: optional_time("until_time", request.until_time)?,
+            since,
+            until,
         })
     }
 }
@@ -279,8 +284,11 @@ impl ErasureService {
         selected: &[Asked],
         by: &ErasureCanceller,
     ) -> ApiResult<u64> {
-        let cancellations =
-            Vec::from_iter(selected.iter().map(|asked| self.try_cancel(tenant, asked.id, by)));
+        // One without a requester follows the end of a purpose, and the cleanup would only start it again.
+        let requested = selected
+            .iter()
+            .filter(|asked| asked.requester != RequesterMac::default());
+        let cancellations = Vec::from_iter(requested.map(|asked| self.try_cancel(tenant, asked.id, by)));
         let outcomes = stream::iter(cancellations).buffer_unordered(CONCURRENT_CANCELLATIONS);
         let outcomes: Vec<bool> = outcomes.try_collect().await?;
         Ok(outcomes.into_iter().map(u64::from).sum())

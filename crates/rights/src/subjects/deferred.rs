@@ -84,7 +84,7 @@ impl RightsService {
         // The brake's hold keeps the data that no legal hold covers from being removed at once.
         let RequestErasure { tenant, time, .. } = order.request;
         let control = self.context.groups.control();
-        let brake = control.with_view(|view| control::engaged_brake(view, &tenant, time))??;
+        let brake = control.with_view(|view| control::engaged_brake(view, &tenant, 1, time))??;
         let mut order = order.clone();
         order.request.hold_s = order.request.hold_s.max(brake.map_or(0, |brake| brake.hold_s));
         let family = retry_conflicts(|| self.try_defer(&order, removes)).await?;

@@ -18,6 +18,7 @@ use super::RightsService;
 use super::consent::check_retired_keys;
 use super::family::{Family, strictness};
 use super::waiting::Queued;
+use crate::clearance::budget::spend_on_completion;
 
 /// Returns the strictest of a person's own decisions that prevent a purpose, under any of their references.
 fn strictest(family: &Family, purpose: &str) -> Option<PurposeDecision> {
@@ -182,6 +183,10 @@ impl RightsService {
                     let known = family
                         .decision(&purpose.name)
                         .filter(|it| it.state() == PurposeState::Completed);
+                    if known.is_none() && caller.role != Role::Dpo {
+                        spend_on_completion(&self.context.groups, subject.tenant, family.members.len())
+                            .await?;
+                    }
                     known.unwrap_or_else(|| self.decision(&purpose.name, PurposeState::Completed))
                 }
             };

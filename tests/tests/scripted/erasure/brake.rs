@@ -88,7 +88,10 @@ fn one_command_brings_back_all_beyond_the_budget_with_their_consents_and_holds()
             shop.run(&format!("{CANCEL} --since 2099-01-01")).await["cancelled"],
             0
         );
-        assert_eq!(shop.run(CANCEL).await, json!({"cancelled": 3, "refused": 0}));
+        assert_eq!(
+            shop.run(CANCEL).await,
+            json!({"cancelled": 3, "refused": 0, "waiting": 0})
+        );
         assert_eq!(shop.lines("hold deferred").await, [] as [Value; 0]);
         assert_eq!(shop.run("hold list").await["hold"], placed["hold"]);
         for chat in &chats[1..] {
@@ -187,5 +190,52 @@ fn a_tenants_own_brake_leaves_the_others_alone() {
         shop.chat("bert").await;
         assert_eq!(erase(&shop, "bert").await.get("braked"), None);
         assert_eq!(shop.run("erasure brake").await["waiting"], 1);
+    });
+}
+
+#[test]
+fn each_linked_visitor_counts_against_the_budget() {
+    run(async |cluster| {
+        let shop = braked_shop(cluster, "--per-hour 2").await;
+        for person in ["anna", "bert", "cleo", "dora"] {
+            shop.chat(person).await;
+        }
+        for visitor in ["bert", "cleo"] {
+            shop.run(&format!("subject link {visitor} anna")).await;
+        }
+        assert_eq!(erase(&shop, "anna").await["braked"], true);
+        assert_eq!(erase(&shop, "dora").await.get("braked"), None);
+    });
+}
+
+#[test]
+fn a_platforms_completion_is_refused_beyond_the_budget() {
+    run(async |cluster| {
+        let shop = braked_shop(cluster, "--per-hour 1").await;
+        for person in ["anna", "bert"] {
+            shop.run(&format!(
+                "conversation create --ref {person} --visitor {person} --purpose support"
+            ))
+            .await;
+            shop.append(person, "support", "help").await;
+        }
+        let complete = |person| format!("subject complete {person} --purpose support --role platform");
+        shop.run(&complete("anna")).await;
+        shop.run(&complete("anna")).await;
+        shop.assert_refused(&complete("bert"), "BUDGET_SPENT").await;
+        shop.assert_texts("--ref bert", &["help"]).await;
+
+        // The cleanup would erase her conversation again, so no cancellation may claim to have saved it.
+        let refused = shop.error("erasure cancel-braked --any-requester").await;
+        assert!(
+            string(&refused, "message").contains("end of a purpose"),
+            "{refused}"
+        );
+        assert_eq!(
+            shop.run(CANCEL).await,
+            json!({"cancelled": 0, "refused": 0, "waiting": 1})
+        );
+        shop.run("subject complete bert --purpose support --role dpo")
+            .await;
     });
 }

@@ -141,19 +141,26 @@ pub(super) async fn decide(
         dry_run: selection.dry_run,
         ..Default::default()
     };
-    let outcome = tenant_client_as(global, Role::Dpo)
-        .await?
-        .decide_braked_erasures(request)
-        .await?;
+    let client = tenant_client_as(global, Role::Dpo).await?;
+    let outcome = client.decide_braked_erasures(request).await?;
+    let waiting = client.erasure_brake().await?.waiting;
     let done = match cancels {
         _ if selection.dry_run => "selected",
         true => "cancelled",
         false => "released",
     };
-    let json = json!({done: outcome.decided, "refused": outcome.refused});
-    output::result(global.output, &json, || format!("{done}: {}", outcome.decided))?;
+    let json = json!({done: outcome.decided, "refused": outcome.refused, "waiting": waiting});
+    output::result(global.output, &json, || {
+        format!("{done}: {}\nstill waiting: {waiting}", outcome.decided)
+    })?;
+    if cancels && outcome.decided == 0 && waiting == 0 && selection.since.is_none() {
+        output::warn(
+            global.output,
+            "none waits; to select erasures that legal holds have deferred, give --since",
+        );
+    }
     let why = match cancels {
-        true => "each is that of an ended purpose, has a second requester, or has begun to destroy keys",
+        true => "each follows the end of a purpose, has a second requester, or has begun to destroy keys",
         false => "you requested them, so another DPO must release them",
     };
     match outcome.refused {

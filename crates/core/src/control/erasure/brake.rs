@@ -57,8 +57,8 @@ pub enum BrakeCommand {
         /// The new setting.
         brake: Option<Brake>,
     },
-    /// Requests an erasure that counts against its tenant's budget.
-    Request(RequestErasure),
+    /// Requests an erasure that counts against its tenant's budget, once for each of this many people.
+    Request(RequestErasure, u32),
     /// Leaves these erasures only the holds that their requesters asked for.
     Release(Releases),
     /// Shortens the hold that a braked erasure will have after its release.
@@ -70,15 +70,26 @@ pub enum BrakeCommand {
     },
     /// Sets the default, unless one was ever set or removed.
     Recommend(Brake),
+    /// Counts a destruction that no cancellation would undo. It is rejected beyond the budget, because a hold would not
+    /// save anything.
+    Spend {
+        /// The tenant's key.
+        tenant: Kid,
+        /// How many people it concerns.
+        people: u32,
+        /// The proposer's time.
+        time: TimeMs,
+    },
 }
 
 variants! {
     BrakeCommand {
         1 => Set { tenant, brake },
-        2 => Request(request),
+        2 => Request(request, people),
         3 => Release(releases),
         4 => Hasten { id, hold_s },
         5 => Recommend(brake),
+        6 => Spend { tenant, people, time },
     }
 }
 
@@ -137,12 +148,12 @@ impl BrakeUse {
             .fold(0, |sum, (_, count)| sum.saturating_add(count))
     }
 
-    pub(super) fn count(&mut self, now: TimeMs) {
+    pub(super) fn count(&mut self, now: TimeMs, people: u32) {
         let minute = now.0 / MINUTE_MS;
         self.minutes = self.recent(now).collect();
         match self.minutes.iter_mut().find(|(known, _)| *known == minute) {
-            Some((_, count)) => *count += 1,
-            None => self.minutes.push((minute, 1)),
+            Some((_, count)) => *count = count.saturating_add(people),
+            None => self.minutes.push((minute, people)),
         }
     }
 }
@@ -171,10 +182,15 @@ pub fn brake_use(view: &dyn StateView, tenant: Option<&Kid>) -> Result<BrakeUse,
     Ok(decoded(view, &key, BrakeUse::decode)?.unwrap_or_default())
 }
 
-/// Returns the brake, if it would hold the tenant's next erasure.
-pub fn engaged_brake(view: &dyn StateView, tenant: &Kid, now: TimeMs) -> Result<Option<Brake>, Fault> {
+/// Returns the brake, if the rest of the tenant's budget is too small for this many people.
+pub fn engaged_brake(
+    view: &dyn StateView,
+    tenant: &Kid,
+    people: u32,
+    now: TimeMs,
+) -> Result<Option<Brake>, Fault> {
     let used = brake_use(view, Some(tenant))?.used(now);
-    Ok(brake(view, Some(tenant))?.filter(|brake| used >= brake.per_hour))
+    Ok(brake(view, Some(tenant))?.filter(|brake| used.saturating_add(people) > brake.per_hour))
 }
 
 /// Returns how the brake holds an erasure, if it does.

@@ -22,7 +22,13 @@ pub(crate) fn apply(txn: &mut Txn<'_>, at: LogPosition, command: &BrakeCommand) 
         BrakeCommand::Set { tenant, brake } => return set(txn, tenant.as_ref(), *brake),
         BrakeCommand::Recommend(_) if is_brake_decided(txn)? => {}
         BrakeCommand::Recommend(brake) => return set(txn, None, Some(*brake)),
-        BrakeCommand::Request(new) => return request(txn, at, new),
+        BrakeCommand::Request(new, people) => return request(txn, at, new, *people),
+        BrakeCommand::Spend { tenant, people, time } => {
+            if engaged_brake(txn, tenant, *people, *time)?.is_some() {
+                return Ok(Err(Rejection::BudgetSpent));
+            }
+            change_use(txn, tenant, |used| used.count(*time, *people))?;
+        }
         BrakeCommand::Release(releases) => {
             for id in &releases.ids {
                 if let Some((row, held)) = find(txn, id)? {
@@ -62,7 +68,7 @@ fn set(txn: &mut Txn<'_>, tenant: Option<&Kid>, brake: Option<Brake>) -> Result<
 }
 
 /// The fence comes first, and is the same with and without the brake.
-fn request(txn: &mut Txn<'_>, at: LogPosition, new: &RequestErasure) -> Result<Answer, Fault> {
+fn request(txn: &mut Txn<'_>, at: LogPosition, new: &RequestErasure, people: u32) -> Result<Answer, Fault> {
     let answer = fence::request(txn, at, new)?;
     let is_counted = matches!(answer, Ok(Reply::Erasure { created: true, .. }))
         && brake(txn, Some(&new.tenant))?.is_some();
@@ -70,8 +76,8 @@ fn request(txn: &mut Txn<'_>, at: LogPosition, new: &RequestErasure) -> Result<A
     else {
         return Ok(answer);
     };
-    let Some(brake) = engaged_brake(txn, &row.tenant, new.time)? else {
-        change_use(txn, &row.tenant, |used| used.count(new.time))?;
+    let Some(brake) = engaged_brake(txn, &row.tenant, people, new.time)? else {
+        change_use(txn, &row.tenant, |used| used.count(new.time, people))?;
         return Ok(answer);
     };
     let held = BrakedRow {

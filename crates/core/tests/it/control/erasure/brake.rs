@@ -99,7 +99,7 @@ impl Model {
         let reply = self.free.propose(&Command::RequestErasure(request.clone()));
         assert_eq!(
             self.braked
-                .propose(&Command::Brake(BrakeCommand::Request(request))),
+                .propose(&Command::Brake(BrakeCommand::Request(request, 1))),
             reply
         );
         if !self.requested.insert(person) {
