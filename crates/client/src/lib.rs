@@ -66,6 +66,7 @@ pub use client::Client;
 pub use cluster::Cluster;
 pub use context::{ClientCertificate, Context, Pem, Timeouts, Token};
 pub use creation::Created;
+pub use desk::change_watch::ChangeWatch;
 pub use desk::inbox_watch::InboxWatch;
 pub use erasure::{ErasurePages, Erasures, RequestedErasure, Waited};
 pub use erasure_watch::ErasureWatch;
@@ -147,11 +148,12 @@ pub mod audit_types {
 pub mod desk_types {
     pub use eunoe_proto::desk::{
         AddParticipantRequest, AddParticipantResponse, AssignConversationRequest, AssignConversationResponse,
-        Head, InboxEntry, InboxFilter, ListInboxRequest, ListInboxResponse, ListSummariesRequest,
+        Change, ChangeKind, ChangedConversation, Head, InboxEntry, InboxFilter, ListChangesRequest,
+        ListChangesResponse, ListInboxRequest, ListInboxResponse, ListSummariesRequest,
         ListSummariesResponse, MarkReadRequest, MarkReadResponse, RemoveParticipantRequest,
         RemoveParticipantResponse, ReopenConversationRequest, ReopenConversationResponse, SearchHit,
         SearchMessagesRequest, SearchMessagesResponse, UpdateConversationRequest, UpdateConversationResponse,
-        WatchInboxResponse,
+        WatchChangesRequest, WatchChangesResponse, WatchInboxResponse,
     };
 }
 

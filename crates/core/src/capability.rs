@@ -182,6 +182,9 @@ capabilities! {
         VaultCopies,
         /// Erasures beyond a tenant's budget get a hold.
         ErasureBrake,
+        /// The control group journals changes of visibility, a purge lists its conversations as changed, and positions
+        /// say whether their holder has placeholders.
+        CompleteChanges,
     }
 }
 

@@ -263,6 +263,10 @@ pub(crate) const BRAKE_USE: u8 = 0xae;
 pub(crate) const BRAKED: u8 = 0xaf;
 /// Control group: how often a hold was shortened. It has one row.
 pub(crate) const HOLDS_SHORTENED: u8 = 0xb0;
+/// Control group: the keys whose data has appeared or disappeared, by tenant and log index.
+pub(crate) const VISIBILITY_JOURNAL: u8 = 0xb1;
+/// Control group: the log index under which that journal lists a key.
+pub(crate) const LAST_VISIBILITY_CHANGE: u8 = 0xb2;
 
 /// Builds a key of `table` from its parts.
 pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {

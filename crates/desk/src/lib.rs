@@ -4,9 +4,11 @@ pub mod activities;
 pub mod changes;
 mod details;
 pub mod entry;
+mod feed;
 pub mod inbox;
 mod index;
 mod polls;
+mod position;
 mod scans;
 pub mod search;
 pub mod search_index;
@@ -16,5 +18,6 @@ pub mod stale_details;
 mod summaries;
 mod title;
 pub mod watch;
+mod watch_changes;
 
 pub use service::DeskService;

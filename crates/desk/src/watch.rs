@@ -3,32 +3,22 @@
 
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
-use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use eunoe_chat::call::caller::{Caller, Reader};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_cluster::groups::QueryError;
 use eunoe_core::control;
-use eunoe_core::data::{ChangesAfter, ConversationIdsOf, HeadOf, ParticipantKind};
+use eunoe_core::data::{ConversationIdsOf, HeadOf, HeadRow, ParticipantKind};
 use eunoe_crypto::KeyKind;
-use eunoe_proto::desk::{InboxFilter, WatchInboxRequest};
-use eunoe_types::{
-    ConversationId, DecodeError, Decoder, Encoder, ErrorCode, Fault, Incarnation, Kid, Seq, TenantId, limits,
-};
+use eunoe_proto::desk::{Head, InboxFilter, WatchInboxRequest};
+use eunoe_types::{ConversationId, ErrorCode, Fault, Incarnation, TenantId};
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tokio::time::Instant;
 
+use super::DeskService;
 use super::entry::{Inbox, InboxEntry};
-use super::{DeskService, index};
+use super::feed::{BATCH, Feed, Found, HEARTBEAT, INTERVAL, Journalled};
+use super::position::Position;
 
-/// Interval at which a stream looks for changes.
-const INTERVAL: Duration = Duration::from_millis(100);
-/// Idle time after which an empty response is sent.
-const HEARTBEAT: Duration = Duration::from_secs(10);
-/// Maximum changed conversations per response, and per erasure or status that is followed up.
-const BATCH: usize = 32;
 /// Maximum conversations that a stream remembers as dropped.
 const DROPPED_MAX: usize = 4_096;
 
@@ -38,7 +28,7 @@ pub struct InboxChanges {
     /// The conversations that changed and match the filter.
     pub entries: Vec<InboxEntry>,
     /// With `heads_only`, instead of those: each one's last message.
-    pub heads: Vec<(ConversationId, Seq)>,
+    pub heads: Vec<Head>,
     /// Those that changed and do not.
     pub removed: Vec<ConversationId>,
     /// Those that were erased.
@@ -49,64 +39,28 @@ pub struct InboxChanges {
     pub position: String,
 }
 
-/// What a watcher has seen. The numbers are the same on every node.
-#[derive(Clone, PartialEq, Eq)]
-pub(crate) struct Position {
-    incarnation: Incarnation,
-    /// The number of the tenant's erasures.
-    erasures: u64,
-    /// The last change of any policy or status.
-    rule_change: u64,
-    /// The last change in each data group, in the order of their ids.
-    changes: Vec<u64>,
-}
-
-impl Position {
-    pub(crate) fn encode(&self) -> String {
-        let mut e = Encoder::new();
-        e.u8(1)
-            .varint(self.incarnation.0.into())
-            .varint(self.erasures)
-            .varint(self.rule_change);
-        e.varint(self.changes.len() as u64);
-        for number in &self.changes {
-            e.varint(*number);
-        }
-        URL_SAFE_NO_PAD.encode(e.finish())
-    }
-
-    fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut d = Decoder::new(bytes.strip_prefix(&[1]).ok_or(DecodeError::Range)?);
-        let position = Self {
-            incarnation: Incarnation(d.varint_u32()?),
-            erasures: d.varint()?,
-            rule_change: d.varint()?,
-            changes: d.list(limits::DATA_GROUPS_MAX as usize, Decoder::varint)?,
-        };
-        d.finish().map(|()| position)
-    }
-
-    /// Whether it was issued no later than `now`, for the same groups.
-    fn precedes(&self, now: &Self) -> bool {
-        self.changes.len() == now.changes.len()
-            && self.erasures <= now.erasures
-            && self.rule_change <= now.rule_change
-            && self.changes.iter().zip(&now.changes).all(|(own, now)| own <= now)
-    }
-}
-
 struct Watch {
     desk: Arc<DeskService>,
     inbox: Inbox,
     is_heads_only: bool,
-    tenant: Kid,
-    position: Position,
-    /// For each remote group, a change of any tenant up to which all of this one are read.
-    drained: Vec<u64>,
+    feed: Feed,
     /// When the next response is due even without changes.
     due: Instant,
     /// The conversations that were reported to an agent as removed. Repeating that would reveal their activity.
     dropped: HashSet<ConversationId>,
+}
+
+/// The id of a change is the sequence number alone where that suffices, as in the webhooks of earlier releases.
+fn head(id: ConversationId, row: &HeadRow, incarnation: Incarnation) -> Head {
+    let seq = row.last_seq.0;
+    Head {
+        conversation_id: id.to_string(),
+        head_seq: seq,
+        change_id: match (row.revisions, incarnation.0) {
+            (0, 0 | 1) => seq.to_string(),
+            (revisions, incarnation) => format!("{seq}-{revisions}-{incarnation}"),
+        },
+    }
 }
 
 fn check_heads_only(inbox: &Inbox) -> ApiResult<()> {
@@ -131,21 +85,6 @@ fn check_heads_only(inbox: &Inbox) -> ApiResult<()> {
 }
 
 impl DeskService {
-    pub(crate) fn watch_position(&self, tenant: Kid, changes: Vec<u64>) -> ApiResult<Position> {
-        let (newest, rule_change) = self.context.groups.control().with_view(|view| {
-            Ok::<_, Fault>((
-                control::erasures_of(view, &tenant, None, 1)?,
-                control::last_rule_change(view)?,
-            ))
-        })??;
-        Ok(Position {
-            incarnation: self.context.incarnation(self.context.groups.last_recovery())?,
-            erasures: newest.first().map_or(0, |(_, row)| row.number + 1),
-            rule_change,
-            changes,
-        })
-    }
-
     /// Follows an inbox.
     pub async fn watch_inbox(
         self: &Arc<Self>,
@@ -163,28 +102,18 @@ impl DeskService {
         let tenant = self.desk_tenant(tenant_id, &inbox.filter.purpose).await?;
         let mut position = self.watch_position(tenant, changes)?;
         if !request.position.is_empty() {
-            let invalid = || ApiError::invalid("position", "must be a position of this inbox");
-            let given = URL_SAFE_NO_PAD
-                .decode(&request.position)
-                .ok()
-                .and_then(|bytes| Position::decode(&bytes).ok());
-            let mut given = given.ok_or_else(invalid)?;
-            let map = self.context.groups.shards();
-            index::extend(&map, &mut given.changes);
-            index::extend(&map, &mut position.changes);
+            let given = Position::decode(&request.position)?;
             self.context
                 .check_incarnation(given.incarnation, self.context.groups.last_recovery())?;
-            position = Some(given)
-                .filter(|given| given.precedes(&position))
-                .ok_or_else(invalid)?;
+            position = given.resumed(position, &self.context.groups)?;
+        } else if request.heads_only && request.from_beginning {
+            position.changes.fill(0);
         }
         let watch = Watch {
             desk: Arc::clone(self),
             inbox,
             is_heads_only: request.heads_only,
-            tenant,
-            drained: position.changes.clone(),
-            position,
+            feed: Feed::new(tenant, position),
             due: Instant::now(),
             dropped: HashSet::new(),
         };
@@ -206,11 +135,17 @@ impl Watch {
                 // A node that is cut off fails here, so that the caller resumes elsewhere.
                 self.desk.context.barrier_of_all().await?;
             }
-            let mut ids = BTreeSet::new();
-            while let Err(error) = self.changed(is_due, &mut ids).await {
-                error.is_split().then_some(()).ok_or(error)?;
-            }
-            ids.extend(self.affected(&mut changes).await?);
+            let mut found = Found::new();
+            self.feed.read_data(&self.desk, is_due, &mut found).await?;
+            let mut ids = BTreeSet::from_iter(self.affected(&mut changes).await?);
+            // An inbox reloads instead of following a person's conversations.
+            let wanted = if self.is_heads_only {
+                Journalled::All
+            } else {
+                Journalled::Reinstated
+            };
+            self.feed.read_journal(&self.desk, wanted, &mut found).await?;
+            ids.extend(found.into_keys());
             if !is_due && ids.is_empty() && !changes.reload {
                 tokio::time::sleep(INTERVAL).await;
                 continue;
@@ -219,13 +154,13 @@ impl Watch {
             self.desk
                 .desk_tenant(&self.inbox.tenant_id, &self.inbox.filter.purpose)
                 .await?;
-            let erasures = self.desk.watch_position(self.tenant, Vec::new())?.erasures;
+            let erasures = self.desk.watch_position(self.feed.tenant, Vec::new())?.erasures;
             for id in ids {
                 self.classify(id, &mut changes).await?;
             }
             // A replica may take seconds to answer, in which an erasure can overtake the entries before.
             if self.desk.context.groups.may_be_remote()
-                && self.desk.watch_position(self.tenant, Vec::new())?.erasures != erasures
+                && self.desk.watch_position(self.feed.tenant, Vec::new())?.erasures != erasures
             {
                 changes.reload |= !std::mem::take(&mut changes.entries).is_empty();
             }
@@ -234,57 +169,27 @@ impl Watch {
                 || !changes.heads.is_empty()
                 || !(changes.entries.is_empty() && changes.removed.is_empty() && changes.erased.is_empty());
             if has_news || is_due {
-                changes.position = self.position.encode();
+                changes.position = self.feed.position.encode();
                 self.due = Instant::now() + HEARTBEAT;
                 return Ok(changes);
             }
         }
     }
 
-    /// Advances through the data groups' changes, and adds their conversations to `ids`.
-    async fn changed(&mut self, is_due: bool, ids: &mut BTreeSet<ConversationId>) -> Result<(), QueryError> {
-        let groups = index::by_id(&self.desk.context.groups, &mut self.position.changes);
-        // A new group has been read up to its position.
-        self.drained.extend(&self.position.changes[self.drained.len()..]);
-        let rows = BATCH.div_ceil(groups.len());
-        for ((group, after), drained) in groups
-            .into_iter()
-            .zip(&mut self.position.changes)
-            .zip(&mut self.drained)
-        {
-            let last = self.desk.polls.last_change(group, INTERVAL).await?;
-            if last.is_some_and(|last| last <= *drained) && !is_due {
-                continue;
-            }
-            let changes = group
-                .ask(ChangesAfter {
-                    tenant: self.tenant,
-                    after: *after,
-                    rows,
-                })
-                .await?;
-            if changes.len() < rows {
-                *drained = last.unwrap_or_default();
-            }
-            for (number, id) in changes {
-                *after = number;
-                ids.insert(id);
-            }
-        }
-        Ok(())
-    }
-
     /// Advances through the erasures and changes of status, and returns the conversations that they affect. If
     /// those are not all known, it asks for a reload.
     async fn affected(&mut self, changes: &mut InboxChanges) -> ApiResult<Vec<ConversationId>> {
         let groups = &self.desk.context.groups;
-        let tenant = self.tenant;
-        let now = self.desk.watch_position(tenant, self.position.changes.clone())?;
+        let tenant = self.feed.tenant;
+        let position = &mut self.feed.position;
         self.desk
             .context
-            .check_incarnation(self.position.incarnation, groups.last_recovery())?;
-        let old = std::mem::replace(&mut self.position, now.clone());
-        if now == old {
+            .check_incarnation(position.incarnation, groups.last_recovery())?;
+        let mut now = self.desk.watch_position(tenant, position.changes.clone())?;
+        now.journal = position.journal.or(now.journal);
+        let old = std::mem::replace(position, now.clone());
+        // The journal has all of that, from the position's first place in it.
+        if now == old || (self.is_heads_only && old.journal.is_some()) {
             return Ok(Vec::new());
         }
         let new = usize::try_from(now.erasures - old.erasures).unwrap_or(usize::MAX);
@@ -331,7 +236,7 @@ impl Watch {
 
     async fn classify(&mut self, id: ConversationId, changes: &mut InboxChanges) -> ApiResult<()> {
         let desk = &self.desk;
-        if desk.conversations.cached(&id).await?.is_none() {
+        if !self.is_heads_only && desk.conversations.cached(&id).await?.is_none() {
             // It is already purged, so its participants are no longer known.
             changes.reload = true;
             return Ok(());
@@ -345,7 +250,10 @@ impl Watch {
                 .is_some()
             {
                 let head = desk.context.groups.of(&id).ask(HeadOf(id)).await?;
-                changes.heads.extend(head.map(|head| (id, head.last_seq)));
+                let incarnation = desk.context.incarnation(desk.context.groups.recovery_of(&id))?;
+                changes
+                    .heads
+                    .extend(head.map(|row| self::head(id, &row, incarnation)));
             } else if desk.context.keys.key(id.kid())?.is_none() {
                 changes.erased.push(id);
             }

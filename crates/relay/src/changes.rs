@@ -1,27 +1,36 @@
 //! `eunoe relay`: posts a webhook when a conversation has changed. It has no content and no reference, and the position
 //! is saved only after the endpoint has accepted it.
 
-use std::time::Duration;
+use std::path::Path;
+use std::time::{Duration, SystemTime};
 
 use eunoe_cli_common::context::tenant_client;
+use eunoe_cli_common::encoding::{hex, random};
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::files::{self, Access};
 use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output;
 use eunoe_cli_common::signals::StopSignals;
-use eunoe_client::desk_types::Head;
-use serde_json::json;
+use eunoe_client::desk_types::WatchChangesRequest;
+use eunoe_client::types::Timestamp;
+use eunoe_client::{Client, ClientError, ErrorCode};
+use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use crate::args::ChangesArgs;
 use crate::delivery::{Attempt, Endpoint, persist};
 use crate::schedule::delays;
 
-const KIND: &str = "MESSAGES";
 const RETRY_MIN: Duration = Duration::from_millis(200);
 const RETRY_MAX: Duration = Duration::from_secs(60);
+/// How often a tenant that does not exist yet is looked for.
+const TENANT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Relays until SIGTERM, SIGINT or the status 410.
 pub async fn run(global: &Global, arguments: ChangesArgs) -> Result<(), Failure> {
+    if arguments.all_changes && global.purpose.is_empty() {
+        return Err(Failure::usage("--all-changes needs --purpose"));
+    }
     let mut stop_signals = StopSignals::of_service()?;
     let endpoint = Endpoint::new(&arguments.endpoint, global.output)?;
     tokio::select! {
@@ -30,43 +39,140 @@ pub async fn run(global: &Global, arguments: ChangesArgs) -> Result<(), Failure>
     }
 }
 
-/// Continues from the saved position.
-async fn relay(global: &Global, arguments: &ChangesArgs, endpoint: &Endpoint) -> Result<(), Failure> {
-    let path = &arguments.position_file;
-    let mut saved = String::new();
-    if path
+fn read_position(path: &Path) -> Result<String, Failure> {
+    if !path
         .try_exists()
         .map_err(|error| Failure::file("read", path, &error))?
     {
-        saved = files::read(path)?.trim().to_owned();
-        if saved.is_empty() {
-            return Err(Failure::file("use", path, &"it is empty; delete it to start now"));
-        }
+        return Ok(String::new());
     }
-    let client = Box::pin(tenant_client(global)).await?;
-    let mut watch = client.watch_heads(global.purpose.clone(), saved.clone());
-    while let Some(response) = Box::pin(watch.next()).await {
-        let response = response?;
-        for head in response.heads.iter().filter(|head| head.head_seq > 0) {
-            deliver(endpoint, client.tenant(), head).await?;
-        }
-        if response.position != saved {
-            files::write(path, &format!("{}\n", response.position), Access::Public)?;
-            saved = response.position;
-        }
+    let saved = files::read(path)?.trim().to_owned();
+    match saved.is_empty() {
+        true => Err(Failure::file("use", path, &"it is empty; delete it to start now")),
+        false => Ok(saved),
     }
-    Ok(())
 }
 
-async fn deliver(endpoint: &Endpoint, tenant: &str, head: &Head) -> Result<(), Failure> {
-    let id = format!("{}-{}", head.conversation_id, head.head_seq);
-    let body = json!({"id": id, "kind": KIND, "tenant": tenant, "conversation": head.conversation_id, "head_seq": head.head_seq});
-    for delay in delays(RETRY_MIN, RETRY_MAX) {
-        match endpoint.attempt(&id, KIND, &body).await? {
-            Attempt::Delivered => break,
-            Attempt::Failed(asked) => sleep(asked.unwrap_or_default().max(delay).min(RETRY_MAX)).await,
-            Attempt::Gone => return Err(Failure::local("the webhook is gone (HTTP 410); correct --url")),
+fn is_unknown_tenant(error: &ClientError) -> bool {
+    error.code == ErrorCode::NotFound && error.field.as_deref() == Some("tenant")
+}
+
+/// Continues from the saved position.
+async fn relay(global: &Global, arguments: &ChangesArgs, endpoint: &Endpoint) -> Result<(), Failure> {
+    let mut relay = Relay {
+        saved: read_position(&arguments.position_file)?,
+        client: Box::pin(tenant_client(global)).await?,
+        purpose: &global.purpose,
+        position_file: &arguments.position_file,
+        endpoint,
+        has_waited: false,
+    };
+    loop {
+        let result = match arguments.all_changes {
+            true => Box::pin(relay.all_changes()).await,
+            false => Box::pin(relay.messages()).await,
+        };
+        match result {
+            Err(Failure::Client { error, .. }) if is_unknown_tenant(&error) && relay.saved.is_empty() => {
+                if !std::mem::replace(&mut relay.has_waited, true) {
+                    output::warn(
+                        global.output,
+                        "the tenant does not exist yet; waiting for its first conversation",
+                    );
+                }
+                sleep(TENANT_INTERVAL).await;
+            }
+            Err(Failure::Client { error, .. }) if is_unknown_tenant(&error) && arguments.all_changes => {
+                relay.deliver_for_all("RESET").await?;
+                return Err(Failure::local(
+                    "the tenant was erased; delete the position file to wait for a new one",
+                ));
+            }
+            result => return result,
         }
     }
-    Ok(())
+}
+
+struct Relay<'a> {
+    client: Client,
+    purpose: &'a str,
+    position_file: &'a Path,
+    endpoint: &'a Endpoint,
+    saved: String,
+    /// Whether the tenant did not exist at first. All of its conversations are then new.
+    has_waited: bool,
+}
+
+impl Relay<'_> {
+    async fn messages(&mut self) -> Result<(), Failure> {
+        let mut watch = self.client.watch_heads(self.purpose, self.saved.clone());
+        if self.has_waited {
+            watch = watch.including_existing();
+        }
+        while let Some(response) = Box::pin(watch.next()).await {
+            let response = response?;
+            for head in response.heads.iter().filter(|head| head.head_seq > 0) {
+                let id = match head.change_id.is_empty() {
+                    true => format!("{}-{}", head.conversation_id, head.head_seq),
+                    false => format!("{}-{}", head.conversation_id, head.change_id),
+                };
+                let details = json!({"conversation": head.conversation_id, "head_seq": head.head_seq});
+                self.deliver(&id, "MESSAGES", details).await?;
+            }
+            self.save(response.position)?;
+        }
+        Ok(())
+    }
+
+    async fn all_changes(&mut self) -> Result<(), Failure> {
+        let mut watch = self.client.watch_changes(WatchChangesRequest {
+            purpose: self.purpose.to_owned(),
+            position: self.saved.clone(),
+            relist: self.has_waited,
+            ..WatchChangesRequest::default()
+        });
+        loop {
+            let response = Box::pin(watch.next()).await?;
+            if response.reset {
+                self.deliver_for_all("RESET").await?;
+            } else if response.reload {
+                self.deliver_for_all("RELOAD").await?;
+            }
+            for changed in &response.conversations {
+                let id = format!("{}-{}", changed.conversation_id, changed.change_id);
+                self.deliver(&id, "CHANGED", json!({"conversation": changed.conversation_id}))
+                    .await?;
+            }
+            self.save(response.position)?;
+        }
+    }
+
+    fn save(&mut self, position: String) -> Result<(), Failure> {
+        if position != self.saved {
+            files::write(self.position_file, &format!("{position}\n"), Access::Public)?;
+            self.saved = position;
+        }
+        Ok(())
+    }
+
+    /// Posts an event that concerns every conversation. A repeat gets a new id, because more may have changed by then.
+    async fn deliver_for_all(&self, kind: &str) -> Result<(), Failure> {
+        self.deliver(&hex(&random::<16>()?), kind, json!({})).await
+    }
+
+    async fn deliver(&self, id: &str, kind: &str, mut body: Value) -> Result<(), Failure> {
+        body["id"] = id.into();
+        body["kind"] = kind.into();
+        body["tenant"] = self.client.tenant().into();
+        body["type"] = format!("eunoe.{}", kind.to_lowercase()).into();
+        body["timestamp"] = Timestamp::from(SystemTime::now()).to_string().into();
+        for delay in delays(RETRY_MIN, RETRY_MAX) {
+            match self.endpoint.attempt(id, kind, &body).await? {
+                Attempt::Delivered => break,
+                Attempt::Failed(asked) => sleep(asked.unwrap_or_default().max(delay).min(RETRY_MAX)).await,
+                Attempt::Gone => return Err(Failure::local("the webhook is gone (HTTP 410); correct --url")),
+            }
+        }
+        Ok(())
+    }
 }

@@ -31,6 +31,8 @@ pub enum Sabotage {
     StaleSwitch,
     /// The policy check ignores that a consent was withdrawn.
     IgnoredWithdrawal,
+    /// The keys of a cancelled erasure are not reported as changed.
+    UnreportedCancellation,
     /// A node keeps a subject's cached status after it has changed, for example by a restriction.
     StaleStatus,
     /// An erasure fences a key that a legal hold has pinned.

@@ -89,7 +89,8 @@ fn add_command(evidence: &mut Evidence, group: u32, command: &[u8]) -> Option<()
             | Operation::AtVersion(..)
             | Operation::RaiseVersion(_)
             | Operation::Split(_)
-            | Operation::Purge(_) => {}
+            | Operation::Purge(_)
+            | Operation::ListedPurge(_) => {}
         }
     }
     Some(())

@@ -70,6 +70,9 @@ struct Arguments {
     /// Check what holds and restrictions keep from removals instead, and that all else goes.
     #[arg(long, conflicts_with_all = ["model", "rollbacks", "losses", "recoveries", "links", "cancellations"])]
     keeping: bool,
+    /// Compare copies that are kept from the feed of changes with fresh reads instead.
+    #[arg(long, conflicts_with_all = ["model", "rollbacks", "losses", "recoveries", "links", "cancellations", "keeping"])]
+    mirror: bool,
     /// Print each seed's trace and client history.
     #[arg(long)]
     trace: bool,
@@ -96,6 +99,7 @@ impl Arguments {
             self.links,
             self.cancellations,
             self.keeping,
+            self.mirror,
         ];
         !scenarios.contains(&true)
     }
@@ -108,6 +112,7 @@ fn run_seed(seed: u64, arguments: &Arguments, options: Options, coverage: &Cover
         false if arguments.losses => Vec::from_iter(stop_and_lose(seed, ok_to_stop).err()),
         false if arguments.cancellations => Vec::from_iter(model::cancelled::check(seed, options).err()),
         false if arguments.keeping => Vec::from_iter(model::keeping::check(seed, options).err()),
+        false if arguments.mirror => Vec::from_iter(model::mirror::check(seed, options).err()),
         false if arguments.links => Vec::from_iter(outlast(seed, Trouble::of(seed), options).err()),
         false if arguments.recoveries => Vec::from_iter(lose_and_recover(seed).err()),
         false if arguments.rollbacks => {

@@ -105,6 +105,25 @@ pub struct MessageView {
 }
 
 impl MessageView {
+    /// Whether any of its content may be read.
+    pub fn is_readable(&self) -> bool {
+        self.parts
+            .iter()
+            .any(|part| matches!(part.content, MaybeErased::Ok(_)))
+    }
+
+    /// Whether its author or any of its content is withheld or erased.
+    pub(crate) fn has_placeholder(&self) -> bool {
+        let is_redacted = matches!(self.revision_state, RevisionState::Redacted { .. });
+        self.withheld
+            || self.author.subject == MaybeErased::Erased
+            || (self.parts.is_empty() && !is_redacted)
+            || self
+                .parts
+                .iter()
+                .any(|part| matches!(part.content, MaybeErased::Erased))
+    }
+
     /// Returns its name and value if it is an annotation, and readable.
     pub fn annotation(&self) -> Option<Annotation> {
         let part = self.parts.first().filter(|_| Parent::is_annotated(self.parent))?;

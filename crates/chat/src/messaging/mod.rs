@@ -46,6 +46,7 @@ pub use revision::redact::RedactionAck;
 pub use revision::reference::MessageName;
 pub use sequence::Sequencer;
 pub use service::ChatService;
+pub use tail::copy::{Change, Changes};
 pub use tail::feed::{FeedEvent, FeedHandle};
 pub use tail::hub::{Hub, TypingNotice};
 pub use tail::subscription::{TailEvent, TailRequest, TailStart};

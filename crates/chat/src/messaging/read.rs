@@ -266,6 +266,8 @@ impl ChatService {
             control_index,
             seq: newest,
             revision,
+            has_placeholders: messages.iter().any(MessageView::has_placeholder)
+                && self.reports_restorations()?,
         };
         Ok(MessagePage {
             messages,
@@ -273,6 +275,12 @@ impl ChatService {
             head,
             position,
         })
+    }
+
+    /// Returns whether all nodes understand a position with placeholders.
+    pub(super) fn reports_restorations(&self) -> ApiResult<bool> {
+        let control = self.context.groups.control();
+        Ok(control.with_view(|view| Capability::CompleteChanges.is_enabled(view))??)
     }
 
     /// Returns whether page tokens may include the control index. The cluster version only increases, so a

@@ -74,6 +74,7 @@ impl ChatService {
             control_index: self.context.control_index(),
             seq,
             revision,
+            has_placeholders: false,
         })
     }
 }

@@ -13,6 +13,13 @@ use crate::storage::cache::conversation_not_found;
 /// Marks the sequence number in a position as one that visitors see. Any reader can then resume from it.
 const PUBLIC: u64 = 1 << 62;
 
+impl super::Position {
+    /// Whether it counts messages as a visitor does.
+    pub fn is_of_visitor(self) -> bool {
+        self.seq.0 & PUBLIC != 0
+    }
+}
+
 /// Returns the reader's number for the sequence number in a position.
 pub(crate) fn resumed(sight: &Sight, position: Seq) -> Seq {
     match position.0 & PUBLIC {

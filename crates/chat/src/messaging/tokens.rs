@@ -9,6 +9,10 @@ use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Incarnation, Se
 const FORMAT: u8 = 1;
 /// Format of a message page token that includes the control index.
 const FORMAT_WITH_CONTROL: u8 = 2;
+/// Format of a position whose holder has placeholders.
+const FORMAT_WITH_PLACEHOLDERS: u8 = 2;
+/// Format of a copy's position.
+const FORMAT_OF_COPY: u8 = 3;
 const TOKEN_CHARS_MAX: usize = 128;
 
 /// The position of a tail.
@@ -22,29 +26,84 @@ pub struct Position {
     pub seq: Seq,
     /// The last message revision that was seen, counted per conversation.
     pub revision: u64,
+    /// Whether content was withheld or fenced, so that its holder must be told if that has ended. Only from cluster
+    /// version 18 on.
+    pub has_placeholders: bool,
 }
 
 impl Position {
     /// Encodes the position as a token.
     pub fn encode(self) -> String {
         let mut e = Encoder::new();
-        e.u8(FORMAT)
-            .varint(u64::from(self.incarnation.0))
-            .varint(self.control_index)
-            .varint(self.seq.0)
-            .varint(self.revision);
+        self.write(&mut e);
         URL_SAFE_NO_PAD.encode(e.as_slice())
+    }
+
+    fn write(self, e: &mut Encoder) {
+        e.u8(if self.has_placeholders {
+            FORMAT_WITH_PLACEHOLDERS
+        } else {
+            FORMAT
+        })
+        .varint(u64::from(self.incarnation.0))
+        .varint(self.control_index)
+        .varint(self.seq.0)
+        .varint(self.revision);
     }
 
     /// Decodes a token received in `field`.
     pub fn decode(token: &str, field: &'static str) -> ApiResult<Self> {
-        decode(token, field, |d| {
-            Ok(Self {
-                incarnation: Incarnation(d.varint_u32()?),
-                control_index: d.varint()?,
-                seq: Seq(d.varint()?),
-                revision: d.varint()?,
-            })
+        decode_any(token, field, Self::read)
+    }
+
+    fn read(format: u8, d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        Ok(Self {
+            has_placeholders: match format {
+                FORMAT => false,
+                FORMAT_WITH_PLACEHOLDERS => true,
+                unknown => return Err(DecodeError::UnknownTag(unknown)),
+            },
+            incarnation: Incarnation(d.varint_u32()?),
+            control_index: d.varint()?,
+            seq: Seq(d.varint()?),
+            revision: d.varint()?,
+        })
+    }
+}
+
+/// What a copy of a conversation has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct CopyPosition {
+    /// It has what was readable up to here. After a removal of everything, that is no message.
+    pub at: Position,
+    /// The last message that was ever passed. Earlier ones are not new.
+    pub seen: Seq,
+    /// Whether the tenant had a policy. The first one can withhold content without a status of its owner.
+    pub has_policy: bool,
+    /// Whether the conversation had a visitor. Their decisions apply to earlier messages too.
+    pub has_visitor: bool,
+}
+
+impl CopyPosition {
+    pub(super) fn encode(self) -> String {
+        let mut e = Encoder::new();
+        e.u8(FORMAT_OF_COPY);
+        self.at.write(&mut e);
+        e.varint(self.seen.0)
+            .u8(self.has_policy.into())
+            .u8(self.has_visitor.into());
+        URL_SAFE_NO_PAD.encode(e.as_slice())
+    }
+
+    pub(super) fn decode(token: &str) -> ApiResult<Self> {
+        decode_any(token, "position", |format, d| match format {
+            FORMAT_OF_COPY => Ok(Self {
+                at: Position::read(d.u8()?, d)?,
+                seen: Seq(d.varint()?),
+                has_policy: d.flag()?,
+                has_visitor: d.flag()?,
+            }),
+            unknown => Err(DecodeError::UnknownTag(unknown)),
         })
     }
 }
@@ -168,6 +227,7 @@ mod tests {
             control_index: 300,
             seq: Seq(7),
             revision: 2,
+            has_placeholders: true,
         };
         assert_eq!(
             Position::decode(&position.encode(), "position").ok(),

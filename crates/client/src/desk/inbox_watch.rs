@@ -29,6 +29,7 @@ impl Client {
                 filter: Some(filter),
                 position: position.into(),
                 heads_only: false,
+                from_beginning: false,
             },
             is_opening: true,
             ended: false,
@@ -49,6 +50,13 @@ impl Client {
 }
 
 impl InboxWatch {
+    /// Makes a watch of heads that has no position start with all existing conversations, instead of now.
+    #[must_use]
+    pub fn including_existing(mut self) -> Self {
+        self.request.from_beginning = true;
+        self
+    }
+
     /// Returns the next changes, or `None` after an error was returned. A change may be repeated after a
     /// reconnection. For the role platform, a response without changes means that none is left to send.
     ///
@@ -114,6 +122,6 @@ impl InboxWatch {
     }
 }
 
-fn stub(connection: Connection) -> DeskServiceClient<Connection> {
+pub(super) fn stub(connection: Connection) -> DeskServiceClient<Connection> {
     DeskServiceClient::new(connection).max_decoding_message_size(RESPONSE_BYTES_MAX)
 }

@@ -3,6 +3,7 @@
 //! Each unary RPC is a method of [`crate::Client`] that takes the request and returns the response. The
 //! method sets the request's tenant.
 
+pub(crate) mod change_watch;
 pub(crate) mod inbox_watch;
 
 use eunoe_proto::desk as proto;

@@ -38,7 +38,7 @@ pub enum TailEvent {
     /// event may be repeated after a reconnection, if the new node cannot know that it was already delivered.
     Erased,
     /// Part of the conversation is now withheld, because a person is restricted or a purpose has ended, or is
-    /// readable again, because an erasure was cancelled. The caller must stop using its own copies and read again. The
+    /// readable again, or the reader has become a visitor. The caller must stop using its own copies and read again. The
     /// event may be repeated like [`Self::Erased`].
     Withheld,
 }
@@ -47,6 +47,8 @@ pub(super) struct Cursor {
     /// The request that resumes the tail. Its tenant is empty at first.
     pub(super) request: TailConversationRequest,
     last_seq: Option<u64>,
+    /// Whether `last_seq` is a visitor's number, once a node has said so.
+    as_visitor: Option<bool>,
 }
 
 impl Cursor {
@@ -63,7 +65,11 @@ impl Cursor {
             start,
             ..Default::default()
         };
-        Self { request, last_seq }
+        Self {
+            request,
+            last_seq,
+            as_visitor: None,
+        }
     }
 
     pub(super) fn position(&self) -> Option<&str> {
@@ -78,6 +84,12 @@ impl Cursor {
         &mut self,
         response: TailConversationResponse,
     ) -> Result<Option<TailEvent>, ClientError> {
+        let is_renumbered = self
+            .as_visitor
+            .zip(response.as_visitor)
+            .is_some_and(|(old, new)| old != new);
+        self.as_visitor = response.as_visitor.or(self.as_visitor);
+        self.last_seq = self.last_seq.filter(|_| !is_renumbered);
         let event = match response.event {
             Some(Event::Message(message)) => {
                 if self.last_seq.is_some_and(|last| message.seq <= last) {
@@ -95,7 +107,8 @@ impl Cursor {
             Some(Event::Typing(notice)) => Some(TailEvent::Typing(notice)),
             Some(Event::Erased(_)) => Some(TailEvent::Erased),
             Some(Event::Withheld(_)) => Some(TailEvent::Withheld),
-            Some(Event::Heartbeat(_)) | None => None,
+            // A resumed stream starts with this, unless it reports an erasure.
+            Some(Event::Heartbeat(_)) | None => is_renumbered.then_some(TailEvent::Withheld),
         };
         if !response.position.is_empty() {
             self.request.start = Some(Start::Position(response.position));

@@ -46,7 +46,7 @@ impl Machine for ControlMachine {
             Command::ExpandErasure(id) => fence::expand(txn, at, id)?,
             Command::StartEpoch(start) => epoch::start(txn, start)?,
             Command::EpochChunk(chunk) => epoch::stage(txn, chunk, command)?,
-            Command::SwitchEpoch(switch) => epoch::switch(txn, switch)?,
+            Command::SwitchEpoch(switch) => epoch::switch(txn, at, switch)?,
             Command::AbortEpoch { attempt } => epoch::abort(txn, *attempt)?,
             Command::AttestDestroyed(payload) => holder::attest(txn, payload)?,
             Command::Sweep => drop_keys::sweep(txn)?,

@@ -31,6 +31,7 @@ mod row;
 mod scan;
 mod transparency;
 mod version;
+mod visibility;
 
 pub use audit::batch::{AUDIT_BATCH_BYTES_MAX, AuditBatch, AuditHead, audit_batches, audit_head};
 pub use audit::command::AuditCommand;
@@ -137,3 +138,4 @@ pub use transparency::log_key::{LogKeyRow, NextLogKey, log_key, log_key_row};
 pub use transparency::query::{
     LogTree, cluster_events, epoch_event, event, event_count, fence_event, frontier, summary,
 };
+pub use visibility::{VisibilityChange, last_visibility_change, visibility_changes};

@@ -41,7 +41,15 @@ impl Machine for DataMachine {
                 Operation::Create(new) => create(txn, new)?,
                 Operation::Append(message) => append::append(txn, &mut last, message, None)?,
                 Operation::Close { conversation, time } => close(txn, conversation, *time)?,
-                Operation::Purge(request) => purge::purge(txn, request)?,
+                Operation::Purge(request) => purge::purge(txn, request, &mut Vec::new())?,
+                Operation::ListedPurge(request) => {
+                    let mut purged = Vec::new();
+                    let answer = purge::purge(txn, request, &mut purged)?;
+                    purged
+                        .into_iter()
+                        .for_each(|id| _ = changed.entry(id).or_default());
+                    answer
+                }
                 Operation::Edit(edit) => revise::edit(txn, edit, false)?,
                 Operation::Rectify(edit) => revise::edit(txn, edit, true)?,
                 Operation::WriteRecords(writes) => records::write(txn, writes)?,
@@ -100,6 +108,7 @@ impl Operation<'_> {
             | Operation::RaiseVersion(_)
             | Operation::DropUpload(_)
             | Operation::Purge(_)
+            | Operation::ListedPurge(_)
             | Operation::WriteRecords(_)
             | Operation::BuildIndex
             | Operation::Split(_) => None,

@@ -32,6 +32,9 @@ pub enum Operation<'a> {
     },
     /// Removes ciphertext of erased keys, up to the budget of one operation.
     Purge(Purge),
+    /// Like [`Purge`](Self::Purge), and lists the conversations as changed. It deletes the rows by which a reader of
+    /// changes who is behind would find them.
+    ListedPurge(Purge),
     /// Replaces a message's content, unless this edit was already applied.
     Edit(Edit<'a>),
     /// Removes a message's content.
@@ -67,6 +70,7 @@ variants! {
         2 => Append(append),
         3 => Close { conversation, time },
         10 => Purge(purge),
+        11 => ListedPurge(purge),
         20 => Edit(edit),
         21 => Redact(redact),
         22 => StoreChunk(chunk),

@@ -77,6 +77,7 @@ fn empty(txn: &Txn<'_>, operation: &mut Operation<'_>) -> Result<bool, Fault> {
         Operation::Close { .. }
         | Operation::RaiseVersion(_)
         | Operation::Purge(_)
+        | Operation::ListedPurge(_)
         | Operation::Redact(_)
         | Operation::DropUpload(_)
         | Operation::BuildIndex

@@ -46,8 +46,13 @@ pub(super) fn is_erased(txn: &Txn<'_>, kid: &Kid) -> Result<bool, Fault> {
     txn.contains(&erased_marker_key(kid))
 }
 
-/// Removes the ciphertext of these keys, skipping those that are already fully purged.
-pub(super) fn purge(txn: &mut Txn<'_>, request: &Purge) -> Result<Answer, Fault> {
+/// Removes the ciphertext of these keys, skipping those that are already fully purged. `purged` gets the
+/// conversations that a key no longer leads to.
+pub(super) fn purge(
+    txn: &mut Txn<'_>,
+    request: &Purge,
+    purged: &mut Vec<ConversationId>,
+) -> Result<Answer, Fault> {
     let before = txn
         .decoded(&PurgeRow::key(), PurgeRow::decode)?
         .unwrap_or_default();
@@ -66,7 +71,7 @@ pub(super) fn purge(txn: &mut Txn<'_>, request: &Purge) -> Result<Answer, Fault>
     for kid in left {
         txn.put(erased_marker_key(kid), Vec::new());
         budget.take(0);
-        if !purge_records(txn, kid, &mut budget)? || !purge_key(txn, kid, &mut row, &mut budget)? {
+        if !purge_records(txn, kid, &mut budget)? || !purge_key(txn, kid, &mut row, &mut budget, purged)? {
             break;
         }
         row = PurgeRow {
@@ -90,7 +95,13 @@ fn purge_records(txn: &mut Txn<'_>, kid: &Kid, budget: &mut Budget) -> Result<bo
 }
 
 /// Purges each conversation that has ciphertext of a key. Returns whether all are done.
-fn purge_key(txn: &mut Txn<'_>, kid: &Kid, row: &mut PurgeRow, budget: &mut Budget) -> Result<bool, Fault> {
+fn purge_key(
+    txn: &mut Txn<'_>,
+    kid: &Kid,
+    row: &mut PurgeRow,
+    budget: &mut Budget,
+    purged: &mut Vec<ConversationId>,
+) -> Result<bool, Fault> {
     // The others are purged in order, and an erased key gets no more. Seeking from the start would pass the deleted
     // rows again.
     let own = ConversationId(kid.0);
@@ -119,6 +130,7 @@ fn purge_key(txn: &mut Txn<'_>, kid: &Kid, row: &mut PurgeRow, budget: &mut Budg
         row.own_done |= conversation == own;
         // The index entry from the key to the conversation marks that ciphertext remains.
         txn.delete(SubjectRow::key(kid, &conversation));
+        purged.push(conversation);
     }
 }
 

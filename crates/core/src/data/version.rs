@@ -50,6 +50,7 @@ fn change(txn: &mut Txn<'_>, operation: &Operation<'_>) -> Result<Answer, Fault>
         | Operation::AppendWith(..)
         | Operation::Batch(_)
         | Operation::Purge(_)
+        | Operation::ListedPurge(_)
         | Operation::StoreChunk(_)
         | Operation::DropUpload(_)
         | Operation::WriteRecords(_)

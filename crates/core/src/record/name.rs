@@ -124,6 +124,44 @@ impl Collection {
         matches!(self, Self::Settings | Self::Status | Self::Usage)
     }
 
+    /// Whether a write can hide or show messages of the record's owner, so that feeds must report their conversations.
+    pub(crate) fn decides_visibility(self) -> bool {
+        match self {
+            Self::Status => true,
+            // They concern a whole tenant, for which a feed compares their version.
+            Self::Settings => false,
+            Self::Policy
+            | Self::Job
+            | Self::Case
+            | Self::Deadline
+            | Self::CaseText
+            | Self::HoldText
+            | Self::ErasureNote
+            | Self::Outbox
+            | Self::Deliveries
+            | Self::Breach
+            | Self::BreachDeadline
+            | Self::Document
+            | Self::Journal
+            | Self::TenantName
+            | Self::Usage
+            | Self::FormerReference
+            | Self::Decision
+            | Self::NoticeShown
+            | Self::Attribute
+            | Self::AutomatedDecision
+            | Self::Restriction
+            | Self::ImportedLine
+            | Self::Update
+            | Self::Access
+            | Self::ReaderProfile
+            | Self::Reference
+            | Self::Details
+            | Self::ReadMarker
+            | Self::Unused => false,
+        }
+    }
+
     /// Where the id has the shard, in a collection that is not spread by owner.
     pub(crate) fn shard_in_id(self) -> Option<usize> {
         let spread = [(Self::ImportedLine, 0), (Self::Update, RECIPIENT_TAG_BYTES)];

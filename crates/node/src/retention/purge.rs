@@ -10,6 +10,7 @@ use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::failpoint::{self, Failpoint};
 use eunoe_cluster::groups::wait_changed;
 use eunoe_cluster::node_error::NodeError;
+use eunoe_core::Capability;
 use eunoe_core::control::{self, GroupPhase};
 use eunoe_core::data::{self, Operation, Purge, SplitRow, SplitStage, SplitStep};
 use eunoe_raft::GroupHandle;
@@ -94,7 +95,11 @@ async fn step(shared: &Arc<NodeContext>, group: &GroupHandle, redacted: &mut u64
         }
         *redacted = number.max(*redacted);
     }
-    if let Err(error) = data.propose_one(&Operation::Purge(Purge { first, keys })).await {
+    let purge = match control.with_view(|view| Capability::CompleteChanges.is_enabled(view))?? {
+        true => Operation::ListedPurge(Purge { first, keys }),
+        false => Operation::Purge(Purge { first, keys }),
+    };
+    if let Err(error) = data.propose_one(&purge).await {
         tracing::debug!(group = %group.id(), %error, "a purge step got no reply; retrying");
     }
     Ok(true)

@@ -184,6 +184,7 @@ impl RightsService {
             after.extend(own.into_iter().filter(|_| withholds && may_withhold));
             if after != before {
                 settings.reinstating = after.iter().map(|it| it.0.to_vec().into()).collect();
+                settings.reinstating_changes += 1;
                 writes.push(records.put(name, &[tenant], expected, &settings)?);
             }
             records.write_control(tenant, writes).await

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use eunoe_chat::messaging::{Caller, ChatService, ConversationName, Reader};
+use eunoe_chat::messaging::{Caller, Change, ChatService, ConversationName, Reader};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::env;
 use eunoe_cluster::health::Faults;
@@ -12,7 +12,7 @@ use eunoe_desk::watch::InboxChanges;
 use eunoe_desk::{DeskService, changes};
 use eunoe_proto::desk as proto;
 use eunoe_proto::desk::desk_service_server;
-use eunoe_types::{ConversationId, Seq, TenantId};
+use eunoe_types::{Seq, TenantId};
 use futures::StreamExt as _;
 
 use super::service::{ResponseStream, service};
@@ -103,6 +103,39 @@ impl Desk {
                 .map_err(|error| to_status(&error, &faults))
         };
         Ok(auth::until_expired(identity, responses).map(respond).boxed())
+    }
+
+    async fn watch_all(
+        &self,
+        identity: ClientIdentity,
+        mut request: proto::WatchChangesRequest,
+    ) -> ApiResult<ResponseStream<proto::WatchChangesResponse>> {
+        let faults = self.faults.clone();
+        let (caller, tenant) = identify(&identity, &request.tenant)?;
+        request.purpose = input::purpose("purpose", request.purpose)?;
+        let responses = self.service.watch_changes(&tenant, &caller, request).await?;
+        let respond = move |item: ApiResult<_>| item.map_err(|error| to_status(&error, &faults));
+        Ok(auth::until_expired(identity, responses).map(respond).boxed())
+    }
+
+    async fn changes_of(
+        &self,
+        identity: ClientIdentity,
+        request: proto::ListChangesRequest,
+    ) -> ApiResult<proto::ListChangesResponse> {
+        let (caller, tenant) = identify(&identity, &request.tenant)?;
+        let id = input::conversation_id("conversation_id", &request.conversation_id)?;
+        let purpose = input::purpose("purpose", request.purpose)?;
+        let page = Box::pin(
+            self.chat
+                .changes(&tenant, &caller, id, &purpose, &request.position),
+        )
+        .await?;
+        Ok(proto::ListChangesResponse {
+            changes: page.changes.into_iter().map(change).collect(),
+            position: page.position.unwrap_or_default(),
+            has_more: page.has_more,
+        })
     }
 
     async fn reopen(
@@ -274,18 +307,29 @@ fn entry(entry: InboxEntry) -> proto::InboxEntry {
 }
 
 fn changes(changes: InboxChanges, has_time: bool) -> proto::WatchInboxResponse {
-    let head = |(id, seq): &(ConversationId, Seq)| proto::Head {
-        conversation_id: id.to_string(),
-        head_seq: seq.0,
-    };
     proto::WatchInboxResponse {
-        heads: changes.heads.iter().map(head).collect(),
+        heads: changes.heads,
         time: has_time.then(|| convert::timestamp(env::now())),
         entries: changes.entries.into_iter().map(entry).collect(),
         removed_ids: changes.removed.iter().map(ToString::to_string).collect(),
         erased_ids: changes.erased.iter().map(ToString::to_string).collect(),
         reload: changes.reload,
         position: changes.position,
+    }
+}
+
+fn change(change: Change) -> proto::Change {
+    let (kind, seq, message) = match change {
+        Change::Message(it) => (proto::ChangeKind::Message, it.seq.0, Some(it)),
+        Change::Edited(it) => (proto::ChangeKind::Edited, it.seq.0, Some(it)),
+        Change::Restored(it) => (proto::ChangeKind::Restored, it.seq.0, Some(it)),
+        Change::Removed(seq) => (proto::ChangeKind::Removed, seq.0, None),
+        Change::RemovedAll => (proto::ChangeKind::Removed, 0, None),
+    };
+    proto::Change {
+        kind: kind.into(),
+        seq,
+        message: message.map(convert::message),
     }
 }
 
@@ -319,6 +363,9 @@ service! {
         list_inbox(ListInboxRequest) -> ListInboxResponse = list(caller, body);
         list_summaries(ListSummariesRequest) -> ListSummariesResponse = summaries(caller, body);
         watch_inbox(WatchInboxRequest) -> [WatchInboxResponse] as WatchInboxStream = watch(caller, body);
+        watch_changes(WatchChangesRequest) -> [WatchChangesResponse] as WatchChangesStream
+            = watch_all(caller, body);
+        list_changes(ListChangesRequest) -> ListChangesResponse = changes_of(caller, body);
         search_messages(SearchMessagesRequest) -> SearchMessagesResponse = search(caller, body);
         reopen_conversation(ReopenConversationRequest) -> ReopenConversationResponse = reopen(caller, body);
         add_participant(AddParticipantRequest) -> AddParticipantResponse = add(caller, body);

@@ -93,6 +93,8 @@ const METHODS: &[(&str, &[Row])] = &[
             ("ListInbox", STAFF, Refusals, Personal),
             ("ListSummaries", READERS, Refusals, Personal),
             ("WatchInbox", STAFF, Refusals, Personal),
+            ("WatchChanges", WRITERS, Refusals, Personal),
+            ("ListChanges", WRITERS, Refusals, Personal),
             ("SearchMessages", READERS, Refusals, Personal),
             ("ReopenConversation", WRITERS, Refusals, Other),
             ("AddParticipant", WRITERS, Refusals, Other),

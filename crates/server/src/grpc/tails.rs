@@ -54,6 +54,7 @@ pub(super) fn event(event: TailEvent, position: Position) -> proto::TailConversa
         TailEvent::Heartbeat => Event::Heartbeat(proto::Heartbeat {}),
     };
     proto::TailConversationResponse {
+        as_visitor: Some(position.is_of_visitor()),
         event: Some(event),
         position: position.encode(),
     }

@@ -29,6 +29,14 @@ fn what_is_protected_stays_and_what_is_due_goes() {
 }
 
 #[test]
+fn a_copy_from_the_feed_of_changes_equals_a_fresh_read() {
+    for seed in 1..=2 {
+        model::mirror::check(seed, Options::default())
+            .unwrap_or_else(|violation| panic!("seed {seed}: {violation}"));
+    }
+}
+
+#[test]
 fn the_model_makes_every_call_that_changes_rights() {
     let exempt = [
         ("RequestErasure", "the service's method is `erase`"),
@@ -36,6 +44,8 @@ fn the_model_makes_every_call_that_changes_rights() {
         ("CreatePrivacyLink", "the simulator verifies no token"),
         ("OpenCase", "objections and reviews open the cases"),
         ("SetFileNumber", "it changes no right"),
+        ("SetErasureBrake", "it gives erasures a hold, as the model does"),
+        ("DecideBrakedErasures", "it cancels erasures or ends their hold"),
         ("ExtendCase", "it changes no right"),
         ("ConfirmIdentity", "it changes no right"),
     ];
@@ -142,6 +152,17 @@ mod sabotage {
             eprintln!("{sabotage:?}, found with seed {seed}: {found}");
             assert!(found.contains(violation), "{found}");
         }
+    }
+
+    #[test]
+    fn a_change_that_the_feed_loses_is_found() {
+        let options = Options {
+            sabotage: Some(Sabotage::UnreportedCancellation),
+            ..Options::default()
+        };
+        let found = (1..=20).find_map(|seed| model::mirror::check(seed, options).err());
+        let found = found.expect("the bug is found");
+        assert!(found.contains("lacks [(") && found.contains("Cancel"), "{found}");
     }
 
     #[test]

@@ -242,6 +242,78 @@ async fn a_gone_webhook_stops_the_relay_and_a_rotated_secret_without_prefix_is_a
     assert_eq!(delivered(&receiver, "UPDATE").len(), 2);
 }
 
+/// Returns the accepted webhooks, each of which must have had a time.
+fn bodies_without_time(receiver: &Mutex<Receiver>) -> Vec<Value> {
+    let mut bodies = receiver.lock().unwrap().accepted.clone();
+    for body in &mut bodies {
+        assert!(
+            body.as_object_mut()
+                .unwrap()
+                .remove("timestamp")
+                .unwrap()
+                .is_string()
+        );
+    }
+    bodies
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_change_of_a_new_tenant_is_posted_under_a_new_id_and_names_only_the_conversation() {
+    let cluster = start_cluster().await;
+    let (receiver, url, certificate) = serve().await;
+    receiver.lock().unwrap().reads_lists = true;
+    let tenant = Tenant::new(&cluster, "copies");
+    let line = format!(
+        "relay --all-changes --purpose support --tenant copies --position-file position --url {url} \
+         --secret-file {} --ca-file {}",
+        tenant.write("secret", SECRET),
+        tenant.write("webhook.pem", &certificate)
+    );
+    let log = cluster.dir().join("relay.log");
+    let mut command = cluster.eunoe(&Vec::from_iter(line.split(' ')));
+    command
+        .current_dir(cluster.dir())
+        .stderr(std::fs::File::create(&log).unwrap());
+    let _relay = command.kill_on_drop(true).spawn().unwrap();
+    until_true("the relay waits", async || {
+        std::fs::read_to_string(&log)
+            .unwrap()
+            .contains("does not exist yet")
+    })
+    .await;
+
+    let created = tenant
+        .run("conversation create --ref anna --visitor anna --purpose support")
+        .await;
+    let ids = || {
+        BTreeSet::from_iter(
+            bodies_without_time(&receiver)
+                .iter()
+                .map(|it| it["id"].to_string()),
+        )
+    };
+    until_true("the conversation is posted", async || !ids().is_empty()).await;
+    for change in [
+        "append --ref anna --from visitor --purpose support --text secret",
+        "redact --ref anna --seq 1 --purpose support --reason sensitive",
+        "subject erase anna --hold 600",
+    ] {
+        let before = ids();
+        tenant.run(change).await;
+        until_true(change, async || ids() != before).await;
+    }
+    for body in bodies_without_time(&receiver) {
+        let expected = serde_json::json!({
+            "id": body["id"],
+            "kind": "CHANGED",
+            "type": "eunoe.changed",
+            "tenant": "copies",
+            "conversation": created["id"],
+        });
+        assert_eq!(body, expected);
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn new_messages_are_posted_without_content_across_restarts() {
     let cluster = start_cluster().await;
@@ -270,9 +342,16 @@ async fn new_messages_are_posted_without_content_across_restarts() {
         tenant.append("anna", "support", "missed").await;
         relay = start();
         let id = format!("{anna}-{seq}");
-        let expected = serde_json::json!({"id": id, "kind": "MESSAGES", "tenant": "changes", "conversation": anna, "head_seq": seq});
+        let expected = serde_json::json!({
+            "id": id,
+            "kind": "MESSAGES",
+            "type": "eunoe.messages",
+            "tenant": "changes",
+            "conversation": anna,
+            "head_seq": seq,
+        });
         until_true("the head arrives", async || {
-            receiver.lock().unwrap().accepted.contains(&expected)
+            bodies_without_time(&receiver).contains(&expected)
         })
         .await;
     }

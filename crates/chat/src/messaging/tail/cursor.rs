@@ -273,11 +273,11 @@ impl Cursor {
     }
 
     pub(super) fn position(&self, Subscriber { chat, .. }: &Subscriber) -> ApiResult<Position> {
-        chat.position(
-            self.watched().conversation(),
-            chat.position_seq(self.watched().read.viewer(), self.last)?,
-            self.revision,
-        )
+        let seq = chat.position_seq(self.watched().read.viewer(), self.last)?;
+        Ok(Position {
+            has_placeholders: self.watched().has_placeholders,
+            ..chat.position(self.watched().conversation(), seq, self.revision)?
+        })
     }
 }
 

@@ -72,9 +72,11 @@ impl Checked {
 
 /// A conversation that a stream serves.
 pub(super) struct Watched {
-    chat: Arc<ChatService>,
+    pub(super) chat: Arc<ChatService>,
     pub(super) read: PermittedRead,
-    keys: Arc<KnownKeys>,
+    pub(super) keys: Arc<KnownKeys>,
+    /// Whether content was withheld or fenced at the start. Any change of its rules then ends the stream.
+    pub(super) has_placeholders: bool,
     /// The control group's applied index at the start.
     since: u64,
 }
@@ -128,6 +130,7 @@ impl Watched {
                 chat,
                 read,
                 keys,
+                has_placeholders: false,
                 since,
             },
             checked,
@@ -216,7 +219,7 @@ impl Watched {
         }
         checked.rule_change = last;
         self.check_purpose()?;
-        if self.has_new_link()? {
+        if self.has_new_link()? || (self.has_placeholders && self.rules_changed_after(self.since)?) {
             return Err(policy_changed());
         }
         if last.saturating_sub(before) > LOOKUPS_MAX as u64 && !self.any_key_withholds(0)? {
@@ -263,7 +266,11 @@ impl Watched {
 
     /// Returns whether any of these keys has a status, or a policy, that withholds data and was written after a
     /// control group index.
-    fn any_withholds(&self, kids: impl IntoIterator<Item = Kid>, control_index: u64) -> ApiResult<bool> {
+    pub(super) fn any_withholds(
+        &self,
+        kids: impl IntoIterator<Item = Kid>,
+        control_index: u64,
+    ) -> ApiResult<bool> {
         let rules = self.chat.gate.rules(self.conversation().tenant())?;
         let is_lost = |name: &String| {
             rules.removed_purpose(name).is_some()
@@ -375,7 +382,7 @@ impl Watched {
     }
 
     /// Returns the keys that all of the conversation's content needs, regardless of author.
-    fn common_keys(&self) -> [Kid; 3] {
+    pub(super) fn common_keys(&self) -> [Kid; 3] {
         [
             self.conversation().id.kid(),
             self.conversation().principal,
@@ -435,6 +442,6 @@ fn resumable(error: ApiError) -> ApiError {
 }
 
 fn policy_changed() -> ApiError {
-    let message = "part of the conversation is withheld now; resume from the last position";
+    let message = "part of the conversation is withheld now, or no longer; resume from the last position";
     resumable(ApiError::new(ErrorCode::Aborted, "POLICY_CHANGED", message))
 }

@@ -4,6 +4,7 @@
 //! reads all due subscriptions and passes one barrier for them. A subscription that has caught up takes a new
 //! message from apply instead of reading it.
 
+pub(crate) mod copy;
 mod cursor;
 pub(crate) mod feed;
 pub(crate) mod guard;
@@ -17,3 +18,4 @@ mod reads;
 pub(crate) mod screen;
 pub(crate) mod subscription;
 mod typing;
+mod visibility;

@@ -52,7 +52,7 @@ pub enum TailEvent {
     Erased,
     /// Part of the conversation was withheld after the tail's start position.
     Withheld,
-    /// An erasure of part of the conversation was cancelled while the tail was open.
+    /// Part of the conversation may be readable again.
     Reinstated,
     /// A participant is typing or has stopped.
     Typing(ParticipantView, bool),
@@ -166,20 +166,21 @@ impl Subscriber {
             head,
             revisions,
         )?;
-        let (watched, checked) = Watched::start(Arc::clone(chat), read, Arc::clone(&listener.keys))?;
+        let (mut watched, checked) = Watched::start(Arc::clone(chat), read, Arc::clone(&listener.keys))?;
         watched.learn_all(|answer| listener.learn(answer)).await?;
         // The screen may have passed a fence before the hub knew its key.
         signal.recheck();
+        watched.has_placeholders = watched.hides_any()? && chat.reports_restorations()?;
         let mut first = vec![TailEvent::Heartbeat];
         if let Some(at) = position {
             if watched.erased_after(at.control_index)? {
                 first[0] = TailEvent::Erased;
             }
-            first.extend(
-                watched
-                    .withheld_after(at.control_index)?
-                    .then_some(TailEvent::Withheld),
-            );
+            if watched.withheld_after(at.control_index)? {
+                first.push(TailEvent::Withheld);
+            } else if watched.restored_after(at)? {
+                first.push(TailEvent::Reinstated);
+            }
         }
         let cursor = Cursor {
             fenced: watched.fenced_keys(),

@@ -71,6 +71,7 @@ fn play(chat: &Chat, subscription: Subscription) -> Vec<Answer> {
         Outcome::Tail(TailConversationResponse {
             event: Some(event),
             position,
+            as_visitor: None,
         })
     };
     let message = |seq| tail(Event::Message(message_with_seq(seq)), format!("position:{seq}"));

@@ -191,6 +191,7 @@ impl ChatService for Chat {
             let last = TailConversationResponse {
                 event,
                 position: "end".to_owned(),
+                as_visitor: None,
             };
             return Ok(Response::new(stream::iter([Ok(last)]).boxed()));
         };
@@ -207,6 +208,7 @@ impl ChatService for Chat {
             Ok(TailConversationResponse {
                 event,
                 position: format!("position:{seq}"),
+                as_visitor: None,
             })
         });
         let broken = stream::iter([Err(end)]);

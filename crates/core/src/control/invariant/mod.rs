@@ -90,6 +90,8 @@ pub(crate) fn check_row(
         table::BACKUP | table::RETIRED_TLS_KEY => drop(part::<32>(key, 0)?),
         table::DESTINATION => destination(pass, view, key, value)?,
         table::BRAKE..=table::HOLDS_SHORTENED => brake(table, value)?,
+        table::VISIBILITY_JOURNAL => Decoder::new(value).finish()?,
+        table::LAST_VISIBILITY_CHANGE => drop(index_of(value)?),
         table::VAULT_COPY => drop(VaultCopyRow::decode(value)?),
         table::BACKUPS_ENABLED => Decoder::new(value).finish()?,
         table::RECOVERY => recovery(pass, view, key)?,

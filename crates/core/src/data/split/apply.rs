@@ -26,7 +26,8 @@ impl SplitRow {
         match (&self.stage, operation) {
             (_, Operation::Split(_)) => None,
             // A purge would leave the key's ciphertext in the hidden rows.
-            (SplitStage::Frozen { .. }, _) | (SplitStage::Trimming(_), Operation::Purge(_)) => {
+            (SplitStage::Frozen { .. }, _)
+            | (SplitStage::Trimming(_), Operation::Purge(_) | Operation::ListedPurge(_)) => {
                 Some(Rejection::Splitting)
             }
             (SplitStage::Trimming(_) | SplitStage::Done, _) => None,

@@ -212,7 +212,7 @@ proptest! {
                 }
                 Operation::Create(_)
                 | Operation::Close { .. }
-                | Operation::Purge(_)
+                | Operation::Purge(_) | Operation::ListedPurge(_)
                 | Operation::Redact(_)
                 | Operation::Desk(..)
                 | Operation::Batch(_)

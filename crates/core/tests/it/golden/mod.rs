@@ -26,3 +26,4 @@ mod rights;
 mod splits;
 mod tls_key;
 mod vault_copies;
+mod visibility;

@@ -9,6 +9,7 @@ mod erasures;
 mod expected;
 pub mod keeping;
 pub mod late_key;
+pub mod mirror;
 mod ops;
 mod people;
 mod reads;
@@ -133,6 +134,19 @@ impl World {
     where
         F: Future<Output: Send + 'static> + Send + 'static,
     {
+        self.run_with_pause(inputs, run, |_| Ok(()))
+    }
+
+    /// Likewise, and calls `pause` after the two weeks, while all inputs still wait.
+    fn run_with_pause<I, F>(
+        &mut self,
+        inputs: Vec<I>,
+        run: impl Fn(Sequence, I) -> F,
+        pause: impl FnOnce(&mut Self) -> Result<(), String>,
+    ) -> Result<Vec<F::Output>, String>
+    where
+        F: Future<Output: Send + 'static> + Send + 'static,
+    {
         let running = Arc::new(());
         let passed = CancellationToken::new();
         let runs = inputs.into_iter().enumerate().map(|(number, input)| {
@@ -150,6 +164,7 @@ impl World {
                 self.confirm_days();
                 self.run_for(1_000 * MS);
             }
+            pause(self)?;
             passed.cancel();
         }
         self.run_until_finished(BATCH_MAX, &batch);

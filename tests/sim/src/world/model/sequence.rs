@@ -185,7 +185,7 @@ impl Sequence {
         }
     }
 
-    async fn step(&mut self, (by, mut op): Step) -> Result<(), Violation> {
+    pub(super) async fn step(&mut self, (by, mut op): Step) -> Result<(), Violation> {
         if let Op::Write(chat) = &mut op {
             chat.renames = self.model.holds.is_empty();
         }
@@ -214,6 +214,7 @@ impl Sequence {
         );
         let Ok(id) = result else { return Ok(()) };
         if let Op::Erase(who, wait) = op {
+            ensure!(!id.is_empty(), "the erasure of {who} was already deferred");
             let is_deferred = self.erasure(&id).await?.is_none();
             ensure!(
                 self.model.defers(who) != Some(!is_deferred),

@@ -79,7 +79,10 @@ struct LatePurge {
 
 impl Machine for LatePurge {
     fn apply(&self, txn: &mut Txn<'_>, at: LogPosition, command: &[u8]) -> Result<Applied, Fault> {
-        let is_purge = matches!(data::decode_command(command)?[..], [Operation::Purge(_)]);
+        let is_purge = matches!(
+            data::decode_command(command)?[..],
+            [Operation::Purge(_) | Operation::ListedPurge(_)]
+        );
         match is_purge && at.index < self.from.load(Ordering::Relaxed) {
             true => Ok(Applied::default()),
             false => DataMachine.apply(txn, at, command),

@@ -16,8 +16,9 @@ use crate::control::erasure::row::{
 };
 use crate::control::query::key_state;
 use crate::control::reply::{Answer, Rejection, Reply};
-use crate::control::row::{KeyState, KeyStateRow};
+use crate::control::row::KeyState;
 use crate::control::transparency::event::Event;
+use crate::control::visibility;
 use crate::{Capability, Txn};
 
 /// Whether an erasure is cancelled and its keys are being reinstated. An erasure whose request is still being
@@ -74,7 +75,7 @@ pub(crate) fn cancel(txn: &mut Txn<'_>, at: LogPosition, request: &CancelErasure
         .text("t", "eunoe/erase-cancelled@v1")
         .record_key_event(txn)?;
     // This reinstates all of a typical subject's keys in the same command.
-    reinstate_more(txn, &request.id, &mut row, time)?;
+    reinstate_more(txn, at, &request.id, &mut row, time)?;
     txn.put(ErasureRow::key(&request.id), row.encode());
     Ok(Ok(Reply::Done))
 }
@@ -151,6 +152,7 @@ fn may_reinstate(txn: &Txn<'_>, kid: &Kid) -> Result<bool, Fault> {
 /// Reinstates a batch of a cancelled erasure's keys, starting with its target.
 pub(super) fn reinstate_more(
     txn: &mut Txn<'_>,
+    at: LogPosition,
     id: &ErasureId,
     row: &mut ErasureRow,
     cancelled_at: TimeMs,
@@ -176,7 +178,7 @@ pub(super) fn reinstate_more(
             ));
         }
         key.state = KeyState::Active;
-        txn.put(KeyStateRow::key(kid), key.encode());
+        visibility::set_key_state(txn, at, kid, &key)?;
         unlink_key(txn, id, row, index, kid)?;
     }
     finish_if_done(txn, id, row, cancelled_at);

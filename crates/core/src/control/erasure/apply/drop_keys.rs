@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use eunoe_types::{ErasureId, Fault, Kid, TimeMs, limits};
+use crate::control::visibility;
+use eunoe_types::{ErasureId, Fault, KeyKind, Kid, LogPosition, TimeMs, limits};
 
 use super::cancel;
 use crate::control::erasure::lookup::named_erasure;
@@ -22,7 +23,20 @@ use crate::{Capability, Txn, table};
 const SWEEP_PAGES: usize = 16;
 
 /// Marks keys as erased, and marks erasures that have no keys left as rekeyed.
-pub(super) fn drop_keys(txn: &mut Txn<'_>, keys: &[Kid], epoch: u64, time: TimeMs) -> Result<(), Fault> {
+pub(super) fn drop_keys(
+    txn: &mut Txn<'_>,
+    at: LogPosition,
+    keys: &[Kid],
+    epoch: u64,
+    time: TimeMs,
+) -> Result<(), Fault> {
+    // Readers keep the position of a fenced conversation, which may come back. This comes first, because an erased key
+    // has no parent.
+    for kid in keys {
+        if key_state(txn, kid)?.is_some_and(|key| key.kind == KeyKind::Conv.tag()) {
+            visibility::note(txn, at, kid)?;
+        }
+    }
     let mut dropped: BTreeMap<ErasureId, u64> = BTreeMap::new();
     for kid in keys {
         let mut key = key_state(txn, kid)?.ok_or_else(|| Fault::broken("a fenced key is missing"))?;

@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 
 use eunoe_types::sabotage::{self, Sabotage};
-use eunoe_types::{ErasureId, Fault, Kid, NodeId};
+use eunoe_types::{ErasureId, Fault, Kid, LogPosition, NodeId};
 
 use super::drop_keys::drop_keys;
 use super::full_rekey;
@@ -368,7 +368,7 @@ fn switch_to_any(txn: &mut Txn<'_>, new: &SwitchEpoch) -> Result<Answer, Fault> 
 }
 
 /// Makes the attempt's root the current one.
-pub(crate) fn switch(txn: &mut Txn<'_>, new: &SwitchEpoch) -> Result<Answer, Fault> {
+pub(crate) fn switch(txn: &mut Txn<'_>, at: LogPosition, new: &SwitchEpoch) -> Result<Answer, Fault> {
     let mut row = match in_progress(txn, new.attempt)? {
         Ok(row) => row,
         Err(_) if sabotage::is(Sabotage::StaleSwitch) => return switch_to_any(txn, new),
@@ -395,7 +395,7 @@ pub(crate) fn switch(txn: &mut Txn<'_>, new: &SwitchEpoch) -> Result<Answer, Fau
     let list = pending(txn)?;
     replace_pages(txn, new.attempt, &list)?;
     let erased = row.epoch;
-    drop_keys(txn, &list.keys, erased, new.time)?;
+    drop_keys(txn, at, &list.keys, erased, new.time)?;
     txn.delete(PendingRow::key());
     root.unwraps_epoch = row.epoch + 1;
     put_pending_root(txn, &row, &root);

@@ -18,6 +18,7 @@ use crate::control::rights::hold::{is_pinned, unpin_all};
 use crate::control::rights::tenant::unconfirmed_since;
 use crate::control::row::{KeyState, KeyStateRow, fence_event_key};
 use crate::control::transparency::event::Event;
+use crate::control::visibility;
 use crate::{Txn, table};
 
 /// Records a request and fences its target, unless a second person must confirm it first.
@@ -219,7 +220,7 @@ fn fence(
         erasure: *id,
         index: at.index,
     };
-    txn.put(KeyStateRow::key(kid), key.encode());
+    visibility::set_key_state(txn, at, kid, &key)?;
     txn.put(fenced_key(at.index, kid), Vec::new());
     txn.put(key_of_erasure(id, kid), Vec::new());
     row.keys += 1;
@@ -239,7 +240,7 @@ pub(crate) fn expand(txn: &mut Txn<'_>, at: LogPosition, id: &ErasureId) -> Resu
     };
     match row.state {
         ErasureState::Fenced if row.expanding > 0 => fence_more(txn, at, id, &mut row)?,
-        ErasureState::Cancelling { time } => cancel::reinstate_more(txn, id, &mut row, time)?,
+        ErasureState::Cancelling { time } => cancel::reinstate_more(txn, at, id, &mut row, time)?,
         ErasureState::Requested
         | ErasureState::Fenced
         | ErasureState::Rekeyed { .. }

@@ -1,5 +1,6 @@
 //! Applies writes of records, adoptions and the confirmation of a restore.
 
+use crate::control::visibility;
 use eunoe_types::{Fault, Kid, LogPosition};
 
 use super::holds;
@@ -98,6 +99,9 @@ fn write_checked(
     apply::write(txn, writes, absent, written)?;
     for write in writes.iter().filter(|write| write.name.collection.is_cached()) {
         changes::note(txn, &write.name.owner)?;
+    }
+    for write in writes {
+        visibility::note_record(txn, at, write.name.collection, &write.name.owner)?;
     }
     Ok(None)
 }

@@ -1,0 +1,176 @@
+//! Finds a tenant's changed conversations (ADR 0055). The data groups list those whose rows have changed, and the control
+//! group's journal lists the keys whose data has appeared or disappeared. Every watch reads both.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_cluster::groups::QueryError;
+use eunoe_core::control::{self, KeyState};
+use eunoe_core::data::{ChangesAfter, ConversationIdsOf};
+use eunoe_crypto::KeyKind;
+use eunoe_types::{ConversationId, Kid};
+use futures::future::try_join_all;
+
+use super::position::{JournalPlace, Position};
+use super::{DeskService, index};
+
+/// Interval at which a stream looks for changes.
+pub(crate) const INTERVAL: Duration = Duration::from_millis(100);
+/// Idle time after which an empty response is sent.
+pub(crate) const HEARTBEAT: Duration = Duration::from_secs(10);
+/// About how many conversations one source adds to a response.
+pub(crate) const BATCH: usize = 32;
+
+/// Where a change is listed.
+#[derive(Clone, Copy)]
+pub(crate) enum Source {
+    /// In the conversation's data group, under this number.
+    Data(u64),
+    /// In the control group's journal, under this log index.
+    Journal(u64),
+}
+
+/// Changed conversations.
+pub(crate) type Found = BTreeMap<ConversationId, Source>;
+
+/// Which conversations a watch takes from the journal.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Journalled {
+    All,
+    /// Those whose erasure was cancelled.
+    Reinstated,
+}
+
+/// A watch's place in a tenant's changes.
+pub(crate) struct Feed {
+    pub(crate) tenant: Kid,
+    pub(crate) position: Position,
+    /// For each remote group, a change of any tenant up to which all of this one are read.
+    drained: Vec<u64>,
+}
+
+impl Feed {
+    pub(crate) fn new(tenant: Kid, position: Position) -> Self {
+        Self {
+            tenant,
+            drained: position.changes.clone(),
+            position,
+        }
+    }
+
+    /// Advances through the data groups' changes. With `is_thorough`, it asks every group.
+    pub(crate) async fn read_data(
+        &mut self,
+        desk: &DeskService,
+        is_thorough: bool,
+        found: &mut Found,
+    ) -> ApiResult<()> {
+        while let Err(error) = self.try_read_data(desk, is_thorough, found).await {
+            error.is_split().then_some(()).ok_or(error)?;
+        }
+        Ok(())
+    }
+
+    async fn try_read_data(
+        &mut self,
+        desk: &DeskService,
+        is_thorough: bool,
+        found: &mut Found,
+    ) -> Result<(), QueryError> {
+        let groups = index::by_id(&desk.context.groups, &mut self.position.changes);
+        // A new group has been read up to its position.
+        self.drained.extend(&self.position.changes[self.drained.len()..]);
+        let rows = BATCH.div_ceil(groups.len());
+        for ((group, after), drained) in groups
+            .into_iter()
+            .zip(&mut self.position.changes)
+            .zip(&mut self.drained)
+        {
+            let last = desk.polls.last_change(group, INTERVAL).await?;
+            if last.is_some_and(|last| last <= *drained) && !is_thorough {
+                continue;
+            }
+            let changes = group
+                .ask(ChangesAfter {
+                    tenant: self.tenant,
+                    after: *after,
+                    rows,
+                })
+                .await?;
+            if changes.len() < rows {
+                *drained = last.unwrap_or_default();
+            }
+            for (number, id) in changes {
+                *after = number;
+                found.insert(id, Source::Data(number));
+            }
+        }
+        Ok(())
+    }
+
+    /// Advances through the journal, until it has found a batch of conversations or has reached the end.
+    pub(crate) async fn read_journal(
+        &mut self,
+        desk: &DeskService,
+        wanted: Journalled,
+        found: &mut Found,
+    ) -> ApiResult<()> {
+        let Some(place) = &mut self.position.journal else {
+            return Ok(());
+        };
+        let control = desk.context.groups.control();
+        let enough = found.len() + BATCH;
+        while found.len() < enough {
+            if place.unfinished.is_none() {
+                let next = control
+                    .with_view(|view| control::visibility_changes(view, &self.tenant, place.entry, 1))??;
+                let Some(entry) = next.first() else { break };
+                place.entry = *entry;
+            }
+            let source = Source::Journal(place.entry.index);
+            let ids = next_conversations(desk, place, wanted).await?;
+            found.extend(ids.into_iter().map(|id| (id, source)));
+            tokio::task::coop::consume_budget().await;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the next conversations of a place's entry, and moves past them. If the key is purged meanwhile, the purge
+/// lists the others in their data groups.
+async fn next_conversations(
+    desk: &DeskService,
+    place: &mut JournalPlace,
+    wanted: Journalled,
+) -> ApiResult<Vec<ConversationId>> {
+    let groups = &desk.context.groups;
+    let kid = place.entry.kid;
+    let after = place.unfinished.take();
+    let Some(key) = groups.key_state(&kid)? else {
+        return Ok(Vec::new());
+    };
+    if key.kind == KeyKind::Conv.tag() {
+        let is_wanted = wanted == Journalled::All || key.state == KeyState::Active;
+        return Ok(Vec::from_iter(is_wanted.then_some(ConversationId(kid.0))));
+    }
+    // The erasure of a tenant fences each of its conversations too.
+    if wanted == Journalled::Reinstated || key.kind == KeyKind::Tenant.tag() {
+        return Ok(Vec::new());
+    }
+    let query = || ConversationIdsOf {
+        kid,
+        after,
+        rows: BATCH,
+    };
+    let mut ids = loop {
+        match try_join_all(groups.data().into_iter().map(|group| group.ask(query()))).await {
+            Err(error) if error.is_split() => {}
+            answers => break answers?.concat(),
+        }
+    };
+    ids.sort_unstable();
+    ids.truncate(BATCH);
+    place.unfinished = ids.get(BATCH - 1).copied();
+    Ok(ids)
+}
