@@ -24,7 +24,7 @@ export interface ConversationEvents {
   annotation: PlainMessage;
   /** An earlier message was edited or redacted. Replace your copy. */
   change: PlainMessage;
-  /** Discard your copies. Content was erased or is withheld, so read the history again. After `gone`, none is readable. */
+  /** Discard your copies. Content was erased, is withheld or is readable again, so read it again. After `gone`, none is readable. */
   reset: { cause: "erased" | "withheld" | "gone" };
   typing: { participant: PlainParticipant; active: boolean };
   /** The conversation is closed, and none of the events above follows. */

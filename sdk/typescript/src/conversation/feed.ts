@@ -4,7 +4,7 @@ import type { CallOptions } from "../calls/settings.js";
 import { fromThrown } from "../calls/status.js";
 import { isTemporary, pause } from "../calls/temporary.js";
 import type { TokenEvent } from "../calls/tokens.js";
-import { amend, type ErrorCode, type EunoeError } from "../error.js";
+import { amend, type ErrorCode, type EunoeError, present } from "../error.js";
 import type * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
 import type { Chat } from "../services/chat.js";
 import { type ConversationEvents, notify } from "./events.js";
@@ -17,9 +17,10 @@ const UNREADABLE: readonly ErrorCode[] = ["NOT_FOUND", "PERMISSION_DENIED", "FAI
 
 export type FeedEvent = "message" | "change" | "reset" | "typing" | "closed";
 
-/** `token` is only for the SDK's own handlers. */
+/** `token` and `heartbeat` are only for the SDK's own handlers. */
 interface FeedEvents extends Pick<ConversationEvents, FeedEvent> {
   token: TokenEvent;
+  heartbeat: undefined;
 }
 
 /** The settings of a handler. */
@@ -30,6 +31,10 @@ export interface Listening {
   after?: bigint;
   /** Whether `after` is the head of a page that this feed has just read. */
   hasPage?: boolean;
+  /** Whether the sequence numbers have changed since it got the message `after`. */
+  isRenumbered?: boolean;
+  /** The last message that it has got, other than a private note. It has a number before and after such a change. */
+  lastPublicId?: string | undefined;
 }
 
 /** Consecutive messages, and whether more follow in their direction. */
@@ -55,6 +60,16 @@ interface Meanwhile {
   isOutdated: boolean;
 }
 
+/** Whether no message shows where a reader is in the new numbers. It continues with the subscription's next message. */
+function isAdrift({ isRenumbered, lastPublicId }: Listener): boolean {
+  return isRenumbered === true && lastPublicId === undefined;
+}
+
+function continueAt(reader: Listener, seq: bigint): void {
+  reader.next = seq;
+  reader.isRenumbered = false;
+}
+
 export class Feed implements Subscriber {
   readonly #listeners = new Set<Listener>();
   readonly #reads = new Set<Meanwhile>();
@@ -64,6 +79,8 @@ export class Feed implements Subscriber {
   readonly #started = new Promise<void>((resolve) => (this.#start = resolve));
   /** The last message of the subscription. */
   #head = 0n;
+  /** How often the sequence numbers have changed. */
+  renumberings = 0;
 
   constructor(
     private readonly hub: Hub,
@@ -145,6 +162,16 @@ export class Feed implements Subscriber {
     else if (!this.isStopped) this.report.connection(state);
   }
 
+  onRenumbered(): void {
+    this.renumberings++;
+    this.#head = 0n;
+    for (const reader of this.#readers()) {
+      if (reader.lastPublicId === undefined && !reader.after) reader.next = 1n;
+      else reader.isRenumbered = true;
+      this.#catchUp(reader, true);
+    }
+  }
+
   onToken(event: TokenEvent): void {
     if (event === "forgotten") for (const meanwhile of this.#reads) meanwhile.isOutdated = true;
     this.#emit("token", event);
@@ -172,32 +199,46 @@ export class Feed implements Subscriber {
     } else if (event.case === "closed") {
       this.hub.add(this, CLOSED_POLL_MS);
       void this.#close();
+    } else if (event.case === "heartbeat") {
+      this.#emit("heartbeat", undefined);
     }
   }
 
+  #readers(): Listener[] {
+    return [...this.#listeners].filter(({ event }) => event === "message");
+  }
+
   #onMessage(stored: pb.Message): void {
-    const readers = [...this.#listeners].filter(({ event }) => event === "message");
+    const readers = this.#readers();
     const message = this.plain(stored);
     this.#head = stored.seq;
     // A node reports no change of a message that it has yet to send, but a page may have had it before the change.
     const isChanged = message.edits > 0 || message.redaction !== undefined;
     if (isChanged && readers.some(({ next }) => next > stored.seq)) this.#emit("change", message);
     for (const reader of readers) {
+      if (isAdrift(reader)) continueAt(reader, stored.seq);
       this.#offer(reader, message);
       this.#catchUp(reader, false);
     }
   }
 
   #offer(reader: Listener, message: PlainMessage): void {
-    if (BigInt(message.seq) !== reader.next || !this.#listeners.has(reader)) return;
+    if (reader.isRenumbered || BigInt(message.seq) !== reader.next || !this.#listeners.has(reader)) return;
     reader.next++;
+    if (!message.private) reader.lastPublicId = message.id;
     notify(reader.handler, message as never);
   }
 
   /** Reads what a handler lacks. `hasMore` is set if the subscription cannot show whether it lacks any. */
   #catchUp(reader: Listener, hasMore: boolean): void {
-    const isBehind = (): boolean => this.#listeners.has(reader) && (hasMore || reader.next <= this.#head);
+    const lacksAny = (): boolean => hasMore || reader.isRenumbered === true || reader.next <= this.#head;
+    const isBehind = (): boolean => this.#listeners.has(reader) && !isAdrift(reader) && lacksAny();
     const fetch = async (options: CallOptions): Promise<Page> => {
+      if (reader.isRenumbered && reader.lastPublicId !== undefined) {
+        const message = { case: "messageId", value: reader.lastPublicId } as const;
+        const last = await this.chat.getMessage({ ...this.target, message }, options);
+        continueAt(reader, present(last.message).seq + 1n);
+      }
       const start = { case: "fromSeq", value: reader.next } as const;
       const page = await this.chat.listMessages({ ...this.target, start, pageSize: 1_000 }, options);
       return { ...page, hasMore: page.nextPageToken !== "" };

@@ -21,11 +21,16 @@ export class Follower {
   #error: EunoeError | undefined;
   #wake = (): void => undefined;
   #removeReader = (): void => undefined;
+  #lastPublicId: string | undefined;
+  /** The feed's `renumberings` to which `afterSeq` belongs. */
+  #renumberings: number;
 
   constructor(
     private readonly feed: Feed,
     private afterSeq: number,
-  ) {}
+  ) {
+    this.#renumberings = feed.renumberings;
+  }
 
   /** Ends the loop, which throws `error` if there is one. */
   readonly stop = (error?: EunoeError): void => {
@@ -47,6 +52,8 @@ export class Follower {
         const next = this.#waiting.shift();
         if (next) {
           this.afterSeq = next.seq;
+          this.#renumberings = this.feed.renumberings;
+          if (!next.private) this.#lastPublicId = next.id;
           yield next;
         } else if (this.#isClosed) {
           return;
@@ -69,7 +76,9 @@ export class Follower {
       if (message.annotation === undefined) this.#waiting.push(message);
       this.#wake();
     };
-    this.#removeReader = this.feed.on("message", offer, { ...LASTING, after: BigInt(this.afterSeq) });
+    const isRenumbered = this.afterSeq > 0 && this.#renumberings !== this.feed.renumberings;
+    const place = { after: BigInt(this.afterSeq), isRenumbered, lastPublicId: this.#lastPublicId };
+    this.#removeReader = this.feed.on("message", offer, { ...LASTING, ...place });
   }
 
   #replace(changed: PlainMessage): void {

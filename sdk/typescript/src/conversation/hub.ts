@@ -11,6 +11,7 @@ import type { TokenEvent } from "../calls/tokens.js";
 import { amend, type EunoeError, interrupted } from "../error.js";
 import * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
 import { chooseGuide, leaderServes } from "./leaders.js";
+import { Numbering } from "./numbering.js";
 
 /** The most entries in each list of a request. */
 const CHANGES_MAX = 1_000;
@@ -31,6 +32,8 @@ export interface Subscriber {
   /** After `closed`, it must call `remove` or `add`. */
   onEvent(event: pb.TailConversationResponse["event"]): void;
   onConnection(state: ConnectionState): void;
+  /** Precedes the event with which the sequence numbers change. */
+  onRenumbered?(): void;
   onToken?(event: TokenEvent): void;
   /** Unless the error is `retryable`, the subscriber has been removed. */
   onError(error: EunoeError): void;
@@ -38,6 +41,7 @@ export interface Subscriber {
 
 interface Entry {
   readonly subscriber: Subscriber;
+  readonly numbering: Numbering;
   position: string;
   /** Its id on the current stream. */
   id?: bigint | undefined;
@@ -86,7 +90,7 @@ export class Hub {
   /** Subscribes after a delay. A known subscriber continues from its position. */
   add(subscriber: Subscriber, delayMs = 0): void {
     if (this.pool.isClosed) return subscriber.onConnection("stopped");
-    const entry = this.#entries.get(subscriber) ?? { subscriber, position: "", failures: 0 };
+    const entry = this.#entries.get(subscriber) ?? { subscriber, numbering: new Numbering(), position: "", failures: 0 };
     this.#entries.set(subscriber, entry);
     if (entry.id === undefined) this.#later(entry, delayMs);
   }
@@ -249,6 +253,7 @@ export class Hub {
       entry.position = outcome.value.position || entry.position;
       entry.failures = 0;
       entry.subscriber.onConnection("connected");
+      if (entry.numbering.changesWith(outcome.value)) entry.subscriber.onRenumbered?.();
       return entry.subscriber.onEvent(outcome.value.event);
     }
     const error = fromStatus(outcome.value);

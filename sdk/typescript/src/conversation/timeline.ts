@@ -28,6 +28,8 @@ export class Timeline {
   /** How many messages the newest read asks for. */
   #count = PAGE_SIZE;
   #isClosed = false;
+  /** Counts the events `closed`, each of which outdates a read of the state. */
+  #closings = 0;
   #isStopped = false;
   #loading: Promise<void>;
   #older: Promise<void> | undefined;
@@ -41,6 +43,7 @@ export class Timeline {
       feed.on("reset", ({ cause }) => this.#reset(cause === "gone"), LASTING),
       feed.on("token", (event) => this.#onToken(event), LASTING),
       feed.on("closed", () => this.#close(), LASTING),
+      feed.on("heartbeat", () => void this.#noticeReopening(), LASTING),
     ];
     this.#loading = this.#load();
   }
@@ -85,10 +88,11 @@ export class Timeline {
           if (resets === this.#resets && this.#outdated !== undefined) this.#replace(LOADING, []);
           throw error;
         });
+    const closings = this.#closings;
     const found = await feed.persist(orDrop((options) => feed.chat.getConversation(feed.target, options)));
     if (found === undefined || resets !== this.#resets) return;
     if (found.conversation?.contentState !== ContentState.OK) return this.#replace(GONE, []);
-    this.#isClosed ||= found.conversation.state !== ConversationState.OPEN;
+    if (closings === this.#closings) this.#isClosed = found.conversation.state !== ConversationState.OPEN;
     await feed.read(
       orDrop((options) => readBackward(feed, this.#count, undefined, options)),
       (newest, { headSeq, hasMore }) => {
@@ -128,7 +132,23 @@ export class Timeline {
     this.#count = Math.min(RELOAD_MAX, Math.max(this.#count, this.view.messages.length));
   }
 
+  /** No event reports a reopening, but each check of a closed conversation starts with a heartbeat. */
+  async #noticeReopening(): Promise<void> {
+    if (!this.#isClosed) return;
+    const { feed } = this;
+    const closings = this.#closings;
+    const isCurrent = (): boolean => closings === this.#closings && !this.#isStopped;
+    // The event `closed` often arrives with the heartbeat, and saves the read.
+    const found = await feed.persist(async (options) =>
+      isCurrent() ? feed.chat.getConversation(feed.target, options) : undefined,
+    );
+    if (found?.conversation?.state !== ConversationState.OPEN || !isCurrent()) return;
+    this.#isClosed = false;
+    if (this.view.state === "closed") this.#set({ state: "open" });
+  }
+
   #close(): void {
+    this.#closings++;
     this.#isClosed = true;
     if (this.view.state === "open") this.#set({ state: "closed" });
   }

@@ -6,6 +6,7 @@ import { prepare } from "../calls/requests.js";
 import type { CallOptions } from "../calls/settings.js";
 import { resumable, retriesAfterPolicyChange } from "../calls/stream.js";
 import { unary } from "../calls/unary.js";
+import { Numbering } from "../conversation/numbering.js";
 import { interrupted, present } from "../error.js";
 import {
   ChatService,
@@ -32,7 +33,10 @@ export async function openTail(
     request.start = { case: "afterSeq", value: present(response.conversation).headSeq };
   }
   let lastSeq = request.start.case === "afterSeq" ? request.start.value : undefined;
-  const accept = ({ event, position }: TailConversationResponse): "deliver" | "last" | "skip" | "ignore" => {
+  const numbering = new Numbering();
+  const accept = (response: TailConversationResponse): "deliver" | "last" | "skip" | "ignore" => {
+    if (numbering.changesWith(response)) lastSeq = undefined;
+    const { event, position } = response;
     if (event.case === "message") {
       const { seq } = event.value;
       if (lastSeq !== undefined && seq <= lastSeq) return "ignore";

@@ -35,6 +35,8 @@ class _Listener:
     event: str
     handler: Callable[[Any], object]
     next_seq: int = 1
+    """0 after the sequence numbers have changed, until that of `last_public_id` is read."""
+    last_public_id: str = ""
     is_behind: bool = True
     shown: plain.View | None = None
 
@@ -162,6 +164,8 @@ class Feed:
                 await self._report_state(subscription.state, None)
                 has_started = True
                 is_closing = event.HasField("closed") or (is_closing and not event.HasField("message"))
+                if subscription.is_renumbered:
+                    self._renumber()
                 await self._apply(event)
                 await self._show()
             if has_started and subscription.state == "connected" and time.monotonic() >= read_at:
@@ -169,8 +173,13 @@ class Feed:
             elif subscription.state != "connected":
                 read_at = time.monotonic() + _RETRY_SECONDS / 10
 
+    def _renumber(self) -> None:
+        for reader in self._of(*_READING):
+            reader.next_seq = 0 if reader.last_public_id else 1
+            reader.is_behind = True
+
     def _is_behind(self) -> bool:
-        if self._timeline is not None and (self._timeline.is_behind or self._older):
+        if self._timeline is not None and (self._timeline.is_behind or self._timeline.may_be_reopened or self._older):
             return True
         return any(it.is_behind for it in self._of(*_READING))
 
@@ -193,6 +202,9 @@ class Feed:
         if timeline.is_behind:
             timeline.replace(await timeline.newest())
             await self._show()
+        elif timeline.may_be_reopened:
+            await timeline.read_state()
+            await self._show()
         elif self._older:
             await timeline.read_older()
             # A handler may ask for the next page.
@@ -209,6 +221,9 @@ class Feed:
 
     async def _catch_up(self, reader: _Listener) -> None:
         name = types.ConversationName(id=self._id)
+        if not reader.next_seq:
+            last = await self._client.get_message(self._id, message_id=reader.last_public_id, purpose=self._purpose)
+            reader.next_seq = last.seq + 1
         request = types.ListMessagesRequest(
             conversation=name, purpose=self._purpose, from_seq=reader.next_seq, page_size=_PAGE_SIZE
         )
@@ -219,6 +234,8 @@ class Feed:
 
     async def _advance(self, reader: _Listener, stored: types.Message) -> None:
         reader.next_seq = stored.seq + 1
+        if not stored.private:
+            reader.last_public_id = stored.id
         # The event `message` has no annotations, so that a bot does not answer a rating.
         if stored.HasField("annotation") == (reader.event == "annotation"):
             await self._call(reader, plain.message(stored))
@@ -236,6 +253,9 @@ class Feed:
             await self._emit("typing", plain.Typing(participant=who, active=event.typing.active))
         elif kind == "closed" and self._timeline is not None:
             self._timeline.close()
+        elif kind == "heartbeat" and self._timeline is not None:
+            # No event reports a reopening, but each check of a closed conversation starts with this one.
+            self._timeline.may_be_reopened = self._timeline.view["state"] == "closed"
 
     async def _add(self, stored: types.Message) -> None:
         readers = self._of(*_READING)

@@ -9,6 +9,7 @@ from google.protobuf.message import Message
 from .. import _method, types
 from .._asyncio_transport import Stream, sleep
 from .._method import Method, Request, Response
+from .._numbering import Numbering
 from .._retry import Attempts
 from .._status import interrupted
 from ..errors import EunoeError, FailedPreconditionError
@@ -20,6 +21,7 @@ Item = TypeVar("Item")
 _TAIL = Method("/eunoe.chat.v1.ChatService/TailConversation", types.TailConversationResponse)
 _DOWNLOAD = Method("/eunoe.chat.v1.ChatService/GetAttachment", types.GetAttachmentResponse)
 _WATCH_INBOX = Method("/eunoe.desk.v1.DeskService/WatchInbox", types.WatchInboxResponse)
+_WATCH_CHANGES = Method("/eunoe.desk.v1.DeskService/WatchChanges", types.WatchChangesResponse)
 
 
 class _Source(Generic[Request, Response]):
@@ -152,6 +154,7 @@ class Tail(_Resumable[types.TailConversationRequest, types.TailConversationRespo
     def __init__(self, calls: Calls, request: types.TailConversationRequest) -> None:
         super().__init__(calls, _TAIL, request)
         self._last_seq = request.after_seq if request.HasField("after_seq") else None
+        self._numbering = Numbering()
 
     @property
     def position(self) -> str | None:
@@ -161,6 +164,8 @@ class Tail(_Resumable[types.TailConversationRequest, types.TailConversationRespo
     def _accept(
         self, response: types.TailConversationResponse, is_first: bool
     ) -> types.TailConversationResponse | None:
+        if self._numbering.changes_with(response):
+            self._last_seq = None
         event = response.WhichOneof("event")
         if event == "message":
             if self._last_seq is not None and response.message.seq <= self._last_seq:
@@ -206,6 +211,19 @@ class HeadWatch(InboxWatch):
             raise FailedPreconditionError("UPGRADE_UNDER_WAY", problem)
         super()._accept(response, is_first)
         if response.heads:
+            self._source.mark_progress()
+        return response
+
+
+class ChangeWatch(_Resumable[types.WatchChangesRequest, types.WatchChangesResponse, types.WatchChangesResponse]):
+    """The responses of `WatchChanges`, including those that only have a position."""
+
+    def __init__(self, calls: Calls, request: types.WatchChangesRequest) -> None:
+        super().__init__(calls, _WATCH_CHANGES, request)
+
+    def _accept(self, response: types.WatchChangesResponse, is_first: bool) -> types.WatchChangesResponse:
+        self._source.request.position = response.position
+        if response.conversations or not is_first:
             self._source.mark_progress()
         return response
 

@@ -5,6 +5,7 @@ import time
 
 from .. import _status, plain, types
 from .._asyncio_transport import Queue
+from .._numbering import Numbering
 from ..errors import EunoeError
 from ._calls import Calls
 from ._hub import Events, Hub, Hubs
@@ -29,6 +30,9 @@ class Subscription:
         # Whether this client has written since it subscribed. The event `closed` may precede that write.
         self._is_stale = False
         self._last_seq = request.after_seq if request.HasField("after_seq") else None
+        self._numbering = Numbering()
+        self.is_renumbered = False
+        """Whether the sequence numbers changed with the last event."""
         self.state: plain.ConnectionState = "connecting"
         self.failure: EunoeError | None = None
         """The last temporary failure."""
@@ -43,6 +47,9 @@ class Subscription:
             elif not self._events.size():
                 self._subscribe()
         item = await self._events.get(timeout)
+        self.is_renumbered = isinstance(item, types.TailConversationResponse) and self._numbering.changes_with(item)
+        if self.is_renumbered:
+            self._last_seq = None
         if isinstance(item, types.TailConversationResponse) and item.HasField("message"):
             if self._last_seq is None or item.message.seq == self._last_seq + 1:
                 self._last_seq = item.message.seq

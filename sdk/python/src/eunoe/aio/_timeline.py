@@ -33,6 +33,7 @@ class Timeline:
         # How many of the newest messages must be read before the view is current.
         self._lacks = _PAGE_SIZE
         self._head = 0
+        self.may_be_reopened = False
 
     @property
     def is_behind(self) -> bool:
@@ -52,6 +53,12 @@ class Timeline:
         self._head = page.head
         self._lacks = 0
         self.view = plain.View(state=page.state, messages=fold(page.rows), has_older=page.has_older)
+
+    async def read_state(self) -> None:
+        found = await self._client.get_conversation(self._id, purpose=self._purpose)
+        self.may_be_reopened = False
+        if self.view["state"] == "closed" and found.state == types.ConversationState.CONVERSATION_STATE_OPEN:
+            self.view = {**self.view, "state": "open"}
 
     async def read_older(self) -> None:
         if self.view["has_older"]:
@@ -122,5 +129,6 @@ class Timeline:
             self.view = plain.View(state=state, messages=[], has_older=False)
 
     def close(self) -> None:
+        self.may_be_reopened = False
         if self.view["state"] == "open":
             self.view = {**self.view, "state": "closed"}
