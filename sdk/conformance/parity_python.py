@@ -29,6 +29,7 @@ class PythonSdk:
         self._client = eunoe.Client(eunoe.Context.load(cluster.context, tenant=tenant))
         self._chat: Any = None
         self._views: list[eunoe.plain.View] = []
+        self._changes = self._client.changes(purpose=PURPOSE, positions={}, complete=True)
 
     def perform(self, op: str, arguments: Json) -> Any:
         if "author" in arguments:
@@ -71,6 +72,9 @@ class PythonSdk:
     def load_older(self) -> eunoe.plain.View:
         self._chat.load_older().result()
         return self._views[-1]
+
+    def changes(self) -> eunoe.plain.CompleteChange:
+        return next(self._changes)
 
     def edit(self, conversation: str, message_id: str, author: eunoe.types.Participant, text: str) -> None:
         self._client.edit(conversation, author, text, message_id=message_id, purpose=PURPOSE)

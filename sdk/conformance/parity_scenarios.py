@@ -73,6 +73,17 @@ SCENARIOS: dict[str, list[Step]] = {
         Step("get_message", {"conversation": "$chat", "message_id": "$first"}, {"text": "edited", "edits": 1}),
         Step("history", expect=[{"edits": 1}, {"state": "redacted", "redaction": {"reason": "sensitive"}}]),
     ],
+    "copying": [
+        OPEN,
+        FIRST,
+        Step("changes", expect={"kind": "message", "conversation_id": "$chat", "seq": 1, "message": {"id": "$first"}}),
+        Step("edit", {"conversation": "$chat", "message_id": "$first", "author": ANNA, "text": "edited"}),
+        Step("changes", expect={"kind": "edited", "seq": 1, "message": {"text": "edited"}}),
+        Step("redact", {"conversation": "$chat", "message_id": "$first", "reason": "sensitive"}),
+        Step("changes", expect={"kind": "removed", "seq": 1}),
+        Step("erase"),
+        Step("changes", expect={"kind": "removed", "conversation_id": "$chat"}),
+    ],
     "threads": [
         OPEN,
         FIRST,

@@ -1,10 +1,15 @@
-"""Runs the pages that use only the command line and stock tools."""
+"""Runs the pages that use only the command line and stock tools, and the desk's copy."""
 
+import sqlite3
+import subprocess
+import sys
 from collections.abc import Iterator
+from contextlib import closing
 
 import pytest
 
-from cluster import Cluster, running_cluster
+import eunoe
+from cluster import Cluster, running_cluster, wait_until
 from test_quickstarts import ROOT, blocks, shell
 
 
@@ -39,3 +44,38 @@ def test_the_quickstart_verifies_its_own_receipt_where_the_readme_has_left_a_clu
     assert 'the ticket identifies the erased data: "visitor/1"' in printed
     [copy] = cluster.root.glob("*/copy.png")
     assert copy.read_bytes() == (ROOT / "docs/images/live-chat.png").read_bytes()
+
+
+def test_the_full_text_index_forgets(cluster: Cluster) -> None:
+    [code] = blocks("desk.md", "python")
+    path = cluster.root / "copy.db"
+
+    def until_indexed(*expected: str) -> None:
+        def is_current() -> bool:
+            assert keeper.poll() is None
+            with closing(sqlite3.connect(path, timeout=60)) as db:
+                has_table = db.execute("SELECT 1 FROM sqlite_master").fetchone()
+                found = db.execute("SELECT text FROM copy('kite')").fetchall() if has_table else []
+            return sorted(text for (text,) in found) == sorted(expected)
+
+        wait_until(is_current, f"the index has {expected}")
+
+    keeper = subprocess.Popen([sys.executable, "-c", code], cwd=cluster.root)
+    try:
+        with eunoe.Client(eunoe.Context.load(cluster.context, tenant="acme")) as client:
+            anna, ben = (
+                client.conversation(purpose="support", current=True, author=eunoe.visitor(it)) for it in ("anna", "ben")
+            )
+            for chat, text in ((anna, "kite marzipan"), (ben, "kite nougat"), (ben, "kite praline")):
+                chat.send(text)
+            until_indexed("kite marzipan", "kite nougat", "kite praline")
+            client.edit(ben.id, 1, eunoe.visitor("ben"), "kite toffee", purpose="support")
+            client.redact(ben.id, 2, "sensitive", purpose="support")
+            anna.erase()
+            until_indexed("kite toffee")
+    finally:
+        keeper.kill()
+        keeper.wait()
+    assert [word for word in (b"marzipan", b"nougat", b"praline", b"toffee") if word in path.read_bytes()] == [
+        b"toffee"
+    ]

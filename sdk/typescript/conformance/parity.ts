@@ -25,6 +25,7 @@ const PURPOSE = "support";
 
 const [path, tenant = ""] = process.argv.slice(2);
 const client = await sdk.connect({ ...(await sdk.readContext({ path })), tenant });
+const changes = client.changes({ purpose: PURPOSE, positions: new Map(), complete: true });
 let chat: sdk.OpenConversation | undefined;
 let view: sdk.ConversationView | undefined;
 
@@ -75,6 +76,7 @@ const ADAPTERS: Record<string, (given: Arguments) => unknown> = {
     await opened().loadOlder();
     return view;
   },
+  changes: async () => (await changes.next()).value,
   async edit(given) {
     await client.chat.editMessage({ ...named(given), author: participant(given), parts: [sdk.text(given.text)] });
   },

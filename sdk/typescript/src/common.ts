@@ -7,8 +7,9 @@ export type { CallOptions, Timeouts } from "./calls/settings.js";
 export type { TokenSource } from "./calls/tokens.js";
 export type { Client } from "./client.js";
 export type { OpenConversation, PlainErasure } from "./conversation/conversation.js";
-export type { Change, ChangesOptions, Positions } from "./conversation/changes.js";
+export type { Change, ChangesOptions, CompleteChangesOptions } from "./conversation/changes.js";
 export type { Consent, ConsentOptions } from "./conversation/consent.js";
+export type { CompleteChange, Removal, Upsert } from "./conversation/copy.js";
 export type { ConversationEvents, ConversationView } from "./conversation/events.js";
 export type { FollowOptions } from "./conversation/follow.js";
 export type { ConnectionState } from "./conversation/hub.js";
@@ -22,6 +23,7 @@ export type {
   PlainParticipant,
 } from "./conversation/plain.js";
 export { plainMessage } from "./conversation/plain.js";
+export type { ClearablePositions, Positions } from "./conversation/positions.js";
 export type { AnnotationDraft, Draft, DraftPart } from "./conversation/sender.js";
 export type { PlainSummary, SummaryOptions } from "./conversation/summaries.js";
 export { type ErrorCode, EunoeError, type Outcome } from "./error.js";

@@ -168,8 +168,35 @@ class Summary(TypedDict):
 
 
 class Change(TypedDict):
+    """A new message."""
+
+    kind: NotRequired[Literal["message"]]
     conversation_id: str
+    seq: NotRequired[int]
     message: Message
+
+
+class Upsert(TypedDict):
+    """Store this message, in the place of any that has its `conversation_id` and `seq`."""
+
+    kind: Literal["message", "edited", "restored"]
+    """`restored` is a message that was removed, or that could not be read when it was new."""
+    conversation_id: str
+    seq: int
+    message: Message
+
+
+class Removal(TypedDict):
+    """Delete one message, without `seq` the whole conversation, and without `conversation_id` the whole copy."""
+
+    kind: Literal["removed"]
+    conversation_id: str | None
+    seq: int | None
+    message: None
+
+
+CompleteChange = Upsert | Removal
+"""One step that keeps a copy equal to a fresh read."""
 
 
 def participant(stored: types.Participant) -> Participant:

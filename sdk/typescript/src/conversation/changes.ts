@@ -1,4 +1,4 @@
-// Every new message of a tenant, for a back end. The stream names conversations, and their messages are then read.
+// The changes of a tenant, for a back end. The stream names conversations, and their messages are then read.
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
 
@@ -13,23 +13,19 @@ import * as pb from "../generated/eunoe/desk/v1/desk_pb.js";
 import { byId } from "../input.js";
 import { pages } from "../pages.js";
 import type { Chat } from "../services/chat.js";
+import { warn } from "../warn.js";
+import { type CompleteChange, CopyReader, type Upsert } from "./copy.js";
 import { type PlainMessage, plainMessage } from "./plain.js";
+import { type ClearablePositions, isUnknownTenant, type Positions, saved, STREAM } from "./positions.js";
 
-/** The key of the stream's position. The others are the ids of conversations. */
-const STREAM = "stream";
+/** Takes the place of the stream's position until the first response for a new tenant is handled. */
+const BEGINNING = "beginning";
 /** How far the clock that dates a message may be behind that of the first start. */
 const SKEW_MS = 60_000;
 /** Small, because an erasure does not reach the messages that wait here. */
 const PAGE_SIZE = 20;
 /** The reasons for which one conversation may not be read, although others may. */
 const WITHHELD = ["RESTRICTED", "PURPOSE_ENDED", "CONSENT_REQUIRED", "ERASED"];
-
-/** Where a reader of changes saves what it has handled. It gets ids and numbers, and no content. A `Map` is one. */
-export interface Positions {
-  get(key: string): string | undefined | Promise<string | undefined>;
-  set(key: string, value: string): unknown;
-  delete(key: string): unknown;
-}
 
 /** The settings of `client.changes`. */
 export interface ChangesOptions {
@@ -39,11 +35,21 @@ export interface ChangesOptions {
   positions: Positions;
   /** Whether the messages that are annotations come too. */
   annotations?: boolean | undefined;
+  complete?: false | undefined;
 }
 
-/** A new message. */
+/** The settings of `client.changes` for a caller that keeps a copy. */
+export interface CompleteChangesOptions extends Omit<ChangesOptions, "positions" | "complete"> {
+  /** If it is empty, the changes start with all existing messages. Each mode needs its own. */
+  positions: ClearablePositions;
+  complete: true;
+}
+
+/** A new message. The SDK sets every field. The optional ones are for programs that build such a value themselves. */
 export interface Change {
+  kind?: "message";
   conversationId: string;
+  seq?: number;
   message: PlainMessage;
 }
 
@@ -52,39 +58,56 @@ interface Source extends ChangesOptions {
   options: CallOptions | undefined;
 }
 
-/** Yields each new message at least once. It counts as handled when the caller asks for the next. */
+/** Yields each change at least once. It counts as handled when the caller asks for the next. */
 export async function* changes(
   pool: Pool,
   chat: Chat,
-  settings: ChangesOptions,
+  settings: ChangesOptions | CompleteChangesOptions,
   options?: CallOptions,
-): AsyncGenerator<Change, void> {
-  checkKeys({ name: "the changes' options", keys: ["purpose", "positions", "annotations"] }, settings);
-  if (!settings.purpose) throw malformed("changes need a purpose", "purpose");
-  if (typeof settings.positions?.get !== "function") throw malformed("changes need positions, such as a Map", "positions");
-  for (;;) {
+): AsyncGenerator<CompleteChange, void> {
+  checkSettings(settings);
+  for (let hasWaited = false; ; await pause(pool, options?.signal)) {
+    const all = settings.complete
+      ? new CopyReader(pool, settings.purpose, settings.positions, options).follow()
+      : newMessages(pool, { ...settings, chat, options }, hasWaited);
     try {
-      return yield* follow(pool, { ...settings, chat, options });
+      for await (const change of all) if (settings.annotations || change.message?.annotation === undefined) yield change;
     } catch (error) {
-      if (!(error instanceof EunoeError && isTemporary(pool, error))) throw error;
-      await pause(pool, options?.signal);
+      if (isUnknownTenant(error) && (await settings.positions.get(STREAM)) === undefined) {
+        if (!hasWaited) warn("the tenant does not exist; changes() waits for it");
+        hasWaited = true;
+      } else if (!(error instanceof EunoeError && isTemporary(pool, error))) {
+        throw error;
+      }
     }
   }
 }
 
-async function* follow(pool: Pool, source: Source): AsyncGenerator<Change, void> {
+function checkSettings(settings: ChangesOptions | CompleteChangesOptions): void {
+  checkKeys({ name: "the changes' options", keys: ["purpose", "positions", "annotations", "complete"] }, settings);
+  if (!settings.purpose) throw malformed("changes need a purpose", "purpose");
+  if (typeof settings.positions?.get !== "function") throw malformed("changes need positions, such as a Map", "positions");
+  if (settings.complete && typeof settings.positions.clear !== "function") {
+    throw malformed("complete changes need positions with clear(), such as a Map", "positions");
+  }
+}
+
+async function* newMessages(pool: Pool, source: Source, isNewTenant: boolean): AsyncGenerator<Upsert, void> {
   const { purpose, positions, options } = source;
-  let saved = (await positions.get(STREAM))?.trim();
-  const [, since = "", position = ""] = /^(\d+) (\S+)$/.exec(saved ?? "") ?? [];
-  if (saved !== undefined && since === "") throw malformed("the saved position is damaged", "positions");
-  const request = create(pb.WatchInboxRequestSchema, { tenant: pool.tenant, filter: { purpose }, position, headsOnly: true });
+  let last = await saved(positions, STREAM, /^\d+ \S+$/);
+  const start = last || (isNewTenant ? `0 ${BEGINNING}` : "");
+  const [since = "", position = ""] = start.split(" ");
+  const request = create(pb.WatchInboxRequestSchema, { tenant: pool.tenant, filter: { purpose }, headsOnly: true });
+  if (position === BEGINNING) request.fromBeginning = true;
+  else request.position = position;
   let sinceMs = since === "" ? undefined : Number(since);
   for await (const response of resumable(pool, pb.DeskService.method.watchInbox, headsCursor(request), options)) {
+    if (start && !last) await positions.set(STREAM, (last = start));
     sinceMs ??= timestampMs(present(response.time)) - SKEW_MS;
     for (const head of response.heads) yield* unhandled(source, head, sinceMs);
     for (const id of response.erasedIds) await positions.delete(id);
     const reached = `${String(sinceMs)} ${response.position}`;
-    if (reached !== saved) await positions.set(STREAM, (saved = reached));
+    if (reached !== last) await positions.set(STREAM, (last = reached));
   }
 }
 
@@ -104,22 +127,21 @@ function headsCursor(request: pb.WatchInboxRequest): Cursor<pb.WatchInboxRequest
 }
 
 /** Stops at the head, so that a busy conversation does not delay the others without end. */
-async function* unhandled(source: Source, { conversationId, headSeq }: pb.Head, sinceMs: number): AsyncGenerator<Change, void> {
+async function* unhandled(source: Source, { conversationId, headSeq }: pb.Head, sinceMs: number): AsyncGenerator<Upsert, void> {
   const { chat, purpose, positions, options } = source;
-  const last = (await positions.get(conversationId))?.trim();
-  if (!/^\d+$/.test(last ?? "0")) throw malformed("the saved position of a conversation is damaged", "positions");
-  if (BigInt(last ?? 0) >= headSeq) return;
-  const start = last
+  const last = await saved(positions, conversationId, /^\d+$/);
+  if (BigInt(last) >= headSeq) return;
+  const start = last || sinceMs === 0
     ? ({ case: "fromSeq", value: BigInt(last) + 1n } as const)
     : ({ case: "fromTime", value: timestampFromMs(sinceMs) } as const);
   const request = { conversation: byId(conversationId), purpose, start, pageSize: PAGE_SIZE };
   try {
     for await (const page of pages(chat.listMessages, request, options)) {
       for (const message of page.messages.map(plainMessage)) {
-        const isWanted = source.annotations || message.annotation === undefined;
-        if (isWanted && message.state !== "erased" && message.state !== "withheld") yield { conversationId, message };
-        await positions.set(conversationId, String(message.seq));
-        if (message.seq >= headSeq) return;
+        const { seq, state } = message;
+        if (state !== "erased" && state !== "withheld") yield { kind: "message", conversationId, seq, message };
+        await positions.set(conversationId, String(seq));
+        if (seq >= headSeq) return;
       }
     }
   } catch (thrown) {

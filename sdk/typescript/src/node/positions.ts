@@ -1,12 +1,13 @@
 // The positions of `client.changes` in a directory, with one small file for each key.
-import { mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
-import type { Positions } from "../conversation/changes.js";
+import { type ClearablePositions, STREAM } from "../conversation/positions.js";
 
 /** Returns positions that survive a crash. Only one process may use a directory at a time. */
-export function filePositions(directory: string): Positions {
+export function filePositions(directory: string): ClearablePositions {
   const partial = join(directory, "partial");
+  const remove = (key: string): Promise<void> => rm(join(directory, key), { force: true });
   return {
     get: (key) =>
       readFile(join(directory, key), "utf8").catch((error: NodeJS.ErrnoException) => {
@@ -18,6 +19,11 @@ export function filePositions(directory: string): Positions {
       await writeFile(partial, value, { flush: true });
       await rename(partial, join(directory, key));
     },
-    delete: (key) => rm(join(directory, key), { force: true }),
+    delete: remove,
+    async clear() {
+      await mkdir(directory, { recursive: true });
+      for (const name of await readdir(directory)) if (/^[0-9a-f]{32}$/.test(name)) await remove(name);
+      await remove(STREAM);
+    },
   };
 }
