@@ -23,6 +23,8 @@ pub struct Limits {
     /// Total size of all groups' memtables. A larger value saves compactions, but up to that much is applied
     /// again after a crash.
     pub memtable_bytes: usize,
+    /// The most that all flushes and compactions together write in a second.
+    pub compaction_bytes_per_second: i64,
     /// Number of recently used conversations whose keys and numbers are cached. A miss costs a few state
     /// lookups.
     pub cached_conversations: usize,
@@ -59,6 +61,7 @@ impl Default for Limits {
             snapshot_log_bytes: raft.snapshot_log_bytes,
             block_cache_bytes: sized.block_cache_bytes,
             memtable_bytes: states.memtables_bytes,
+            compaction_bytes_per_second: states.background_bytes_per_second,
             cached_conversations: sized.conversations,
             search_index_bytes: sized.search_index_bytes,
             client_connections: sized.connections,
@@ -108,6 +111,10 @@ impl Limits {
         between(
             (16 << 20..=1 << 36).contains(&self.memtable_bytes),
             "limits.memtable_bytes",
+        )?;
+        between(
+            (8 << 20..=16 << 30).contains(&self.compaction_bytes_per_second),
+            "limits.compaction_bytes_per_second",
         )?;
         between(
             (256..=1 << 20).contains(&self.cached_conversations),
@@ -162,6 +169,9 @@ pub(super) struct LimitsFile {
     /// Total size of all groups' memtables: 16 MiB to 64 GiB. A larger value saves compactions, but up to
     /// that much is applied again after a crash.
     memtable_bytes: Option<usize>,
+    /// The most that all flushes and compactions together write in a second: 8 MiB to 16 GiB. A purge rewrites at up
+    /// to half this rate. Keep it well below what the disk can write, or commits wait for compactions.
+    compaction_bytes_per_second: Option<i64>,
     /// Number of recently used conversations whose keys and numbers are cached: 256 to 1,048,576. A miss costs
     /// a few state lookups. Default: 16,384 per GiB of memory up to 131,072, as far as the memory-lock limit allows.
     cached_conversations: Option<usize>,
@@ -219,6 +229,9 @@ impl LimitsFile {
             snapshot_log_bytes: self.snapshot_log_bytes.unwrap_or(default.snapshot_log_bytes),
             block_cache_bytes: self.block_cache_bytes.unwrap_or(sized.block_cache_bytes),
             memtable_bytes: self.memtable_bytes.unwrap_or(default.memtable_bytes),
+            compaction_bytes_per_second: self
+                .compaction_bytes_per_second
+                .unwrap_or(default.compaction_bytes_per_second),
             cached_conversations: self.cached_conversations.unwrap_or(sized.conversations),
             search_index_bytes: self.search_index_bytes.unwrap_or(sized.search_index_bytes),
             client_connections: self.client_connections.unwrap_or(sized.connections),

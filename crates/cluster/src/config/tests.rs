@@ -79,7 +79,7 @@ fn settings_that_are_given_replace_the_defaults() {
     let text = format!(
         "{GOOD}\n[placement]\npolicy = \"EEA\"\n[log]\nlevel = \"debug\"\n[limits]\nsnapshot_log_bytes = 1048576\ntails_per_person = 3\n\
          client_connections_per_address = 5\nblock_cache_bytes = 1073741824\nmemtable_bytes = 536870912\ncached_conversations = 300\n\
-         round_interval_ms = 12\n"
+         round_interval_ms = 12\ncompaction_bytes_per_second = 268435456\n"
     );
     let config = Config::parse(&text).unwrap();
     assert_eq!(config.log.level, tracing::level_filters::LevelFilter::DEBUG);
@@ -90,6 +90,7 @@ fn settings_that_are_given_replace_the_defaults() {
             snapshot_log_bytes: 1 << 20,
             block_cache_bytes: 1 << 30,
             memtable_bytes: 1 << 29,
+            compaction_bytes_per_second: 1 << 28,
             cached_conversations: 300,
             round_interval_ms: 12,
             client_connections_per_address: 5,

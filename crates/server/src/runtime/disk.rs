@@ -62,6 +62,7 @@ impl Disk {
             cache_bytes: config.limits.block_cache_bytes,
             memtables_bytes: config.limits.memtable_bytes,
             memtable_bytes: config.limits.memtable_bytes / 4,
+            background_bytes_per_second: config.limits.compaction_bytes_per_second,
             flushes_early: config.schedules_backups(),
             ..RocksOptions::default()
         };

@@ -12,6 +12,7 @@ use rocksdb::{
     WriteOptions, properties,
 };
 
+use super::options::PREFIX_BYTES;
 use super::seek_bounds::SeekBounds;
 use super::{RocksOptions, fault};
 use crate::rows::{self, APPLIED_KEY, ScanBudget};
@@ -143,6 +144,7 @@ impl StateView for RocksView<'_> {
         let mut read = ReadOptions::default();
         read.set_iterate_lower_bound(start);
         read.set_iterate_upper_bound(range.to);
+        read.set_total_order_seek(!have_same_prefix(start, range.to));
         let mut cursor = self.snapshot.raw_iterator_opt(read);
         if range.backward {
             cursor.seek_to_last()
@@ -169,6 +171,12 @@ impl StateView for RocksView<'_> {
         }
         cursor.status().map_err(failed)
     }
+}
+
+/// Whether all keys between these have one prefix. Any other scan must ignore the prefix filters, or it would miss rows.
+fn have_same_prefix(from: &[u8], to: &[u8]) -> bool {
+    from.get(..PREFIX_BYTES)
+        .is_some_and(|prefix| to.starts_with(prefix))
 }
 
 impl StateEngine for RocksState {
@@ -297,6 +305,7 @@ pub(crate) fn check(group: GroupId, path: &Path) -> Result<(u64, Vec<Invariant>)
     let mut read = ReadOptions::default();
     read.fill_cache(false);
     read.set_verify_checksums(true);
+    read.set_total_order_seek(true);
     let mut cursor = db.raw_iterator_opt(read);
     cursor.seek_to_first();
     let mut rows = 0;

@@ -33,3 +33,6 @@ mod tests;
 
 #[cfg(test)]
 mod check_test;
+
+#[cfg(test)]
+mod options_test;

@@ -1,8 +1,9 @@
 //! Options for sharing memory, files and disk bandwidth among the databases of a node.
 
-use eunoe_types::Fault;
+use eunoe_types::{ConversationId, Fault};
 use rocksdb::{
-    BlockBasedOptions, Cache, DBCompressionType, Env, LogLevel, LruCacheOptions, Options, WriteBufferManager,
+    BlockBasedOptions, Cache, DBCompressionType, Env, LogLevel, LruCacheOptions, Options, SliceTransform,
+    WriteBufferManager,
 };
 use rustix::process::{Resource, getrlimit};
 
@@ -16,8 +17,7 @@ pub struct RocksOptions {
     pub memtables_bytes: usize,
     /// Size of a single memtable in bytes, per group.
     pub memtable_bytes: usize,
-    /// The most bytes per second that flushes and compactions may write. After a pause they start at a twentieth
-    /// of it, and reach it after 30 seconds of continuous work.
+    /// The most bytes per second that flushes and compactions may write.
     pub background_bytes_per_second: i64,
     /// Threads for flushes and compactions.
     pub background_threads: i32,
@@ -36,7 +36,7 @@ impl Default for RocksOptions {
             cache_bytes: 256 << 20,
             memtables_bytes: 64 << 20,
             memtable_bytes: 16 << 20,
-            background_bytes_per_second: 256 << 20,
+            background_bytes_per_second: 96 << 20,
             background_threads: 2,
             groups: 5,
             flushes_early: false,
@@ -56,6 +56,9 @@ const OPEN_FILES_PER_GROUP_MIN: u32 = 64;
 /// syncs of the Raft log.
 const RATE_LIMITER_REFILL_US: i64 = 5_000;
 const RATE_LIMITER_FAIRNESS: i32 = 10;
+/// The filters also know this many first bytes of each key, which are a table and an id. A scan of one conversation's
+/// messages then skips the files that have none of them.
+pub(super) const PREFIX_BYTES: usize = 1 + size_of::<ConversationId>();
 
 impl RocksOptions {
     /// Builds the options for all databases of a node. Use the same value for each: opening a database copies
@@ -152,6 +155,7 @@ impl RocksOptions {
         // once.
         table.set_block_size(8 << 10);
         options.set_block_based_table_factory(&table);
+        options.set_prefix_extractor(SliceTransform::create_fixed_prefix(PREFIX_BYTES));
         options.set_compression_type(DBCompressionType::None);
         options.set_bottommost_compression_type(DBCompressionType::None);
         options.set_level_compaction_dynamic_level_bytes(true);
@@ -167,7 +171,9 @@ impl RocksOptions {
         options.set_max_background_jobs(self.background_threads.max(2));
         options.set_bytes_per_sync(1 << 20);
         // All replicas compact at the same time, so a compaction at full speed would delay every commit.
-        options.set_auto_tuned_ratelimiter(
+        // The rate is fixed. RocksDB's tuning would lower it to a twentieth in a pause, and a purge's one thread
+        // does not raise it again.
+        options.set_ratelimiter(
             self.background_bytes_per_second.max(1 << 20),
             RATE_LIMITER_REFILL_US,
             RATE_LIMITER_FAIRNESS,
