@@ -185,6 +185,8 @@ capabilities! {
         /// The control group journals changes of visibility, a purge lists its conversations as changed, and positions
         /// say whether their holder has placeholders.
         CompleteChanges,
+        /// Data groups journal messages instead of rewriting the activity index for each.
+        MessageJournal,
     }
 }
 

@@ -267,6 +267,8 @@ pub(crate) const HOLDS_SHORTENED: u8 = 0xb0;
 pub(crate) const VISIBILITY_JOURNAL: u8 = 0xb1;
 /// Control group: the log index under which that journal lists a key.
 pub(crate) const LAST_VISIBILITY_CHANGE: u8 = 0xb2;
+/// Data groups: the latest messages that the activity index does not reflect, by tenant and number of change.
+pub(crate) const MESSAGE_JOURNAL: u8 = 0xb3;
 
 /// Builds a key of `table` from its parts.
 pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {

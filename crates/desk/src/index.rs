@@ -6,8 +6,8 @@ use std::time::Duration;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::{DataGroup, Groups, QueryError, RemoteError};
 use eunoe_cluster::node_error::NodeError;
-use eunoe_core::ShardMap;
 use eunoe_core::data::{self, IndexStatus, Operation};
+use eunoe_core::{Capability, ShardMap};
 use eunoe_types::{ConversationId, GroupId};
 use futures::future::try_join_all;
 use tokio::time::Instant;
@@ -99,23 +99,36 @@ impl DeskService {
             .collect())
     }
 
-    /// Continues an index that a call has started.
+    /// Continues an index that a call has started, and starts the journal of one that is complete.
     async fn continue_index(&self) -> ApiResult<()> {
         for group in self.context.groups.data() {
-            if group
-                .ask(IndexStatus)
-                .await?
-                .is_some_and(|index| !index.is_complete)
-            {
-                self.build_index(group).await?;
+            match group.ask(IndexStatus).await? {
+                Some(index) if !index.is_complete => self.build_index(group).await?,
+                Some(index) if !index.has_journal() => self.start_journal(group).await?,
+                Some(_) | None => {}
             }
         }
         Ok(())
     }
 
-    async fn build_index(&self, group: DataGroup<'_>) -> ApiResult<()> {
+    async fn start_journal(&self, group: DataGroup<'_>) -> ApiResult<()> {
+        let control = self.context.groups.control();
+        if control.with_view(|view| Capability::MessageJournal.is_enabled(view))?? {
+            self.execute_in(group, &Operation::StartJournal).await?;
+        }
+        Ok(())
+    }
+
+    async fn execute_in(&self, group: DataGroup<'_>, operation: &Operation<'_>) -> ApiResult<()> {
         // Operations are routed by conversation, of which only the first byte counts.
         let route = ConversationId([group.shards().first().0; 16]);
+        self.chat
+            .execute(&route, data::encode_operation(operation))
+            .await?;
+        Ok(())
+    }
+
+    async fn build_index(&self, group: DataGroup<'_>) -> ApiResult<()> {
         let end = Instant::now() + BUILD_TIME;
         while Instant::now() < end
             && group
@@ -123,9 +136,7 @@ impl DeskService {
                 .await?
                 .is_none_or(|index| !index.is_complete)
         {
-            self.chat
-                .execute(&route, data::encode_operation(&Operation::BuildIndex))
-                .await?;
+            self.execute_in(group, &Operation::BuildIndex).await?;
             self.context.barrier_of(group).await?;
         }
         Ok(())

@@ -86,6 +86,7 @@ fn add_command(evidence: &mut Evidence, group: u32, command: &[u8]) -> Option<()
             | Operation::Redact(_)
             | Operation::DropUpload(_)
             | Operation::BuildIndex
+            | Operation::StartJournal
             | Operation::AtVersion(..)
             | Operation::RaiseVersion(_)
             | Operation::Split(_)

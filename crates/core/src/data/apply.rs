@@ -4,6 +4,7 @@
 use eunoe_types::{ConversationId, Fault, Kid, LogPosition, Seq, TimeMs, limits};
 
 use super::command::{CreateConversation, NewParticipant, Operation, decode_command};
+use super::desk::index::{Changed, Extent};
 use super::effects::{self, Hints};
 use super::last_head::LastHead;
 use super::purge_row::ClosedConversation;
@@ -27,7 +28,7 @@ impl Machine for DataMachine {
         let mut replies = Vec::with_capacity(operations.len());
         let mut hints = Hints::default();
         let mut last = LastHead::default();
-        let mut changed = desk::index::Changed::new();
+        let mut changed = Changed::default();
         let mut own = SplitRow::read(txn)?;
         for operation in &operations {
             if let Some(rejection) = own.as_ref().and_then(|own| own.refuses(operation)) {
@@ -47,7 +48,7 @@ impl Machine for DataMachine {
                     let answer = purge::purge(txn, request, &mut purged)?;
                     purged
                         .into_iter()
-                        .for_each(|id| _ = changed.entry(id).or_default());
+                        .for_each(|id| changed.note(id, Extent::Revised));
                     answer
                 }
                 Operation::Edit(edit) => revise::edit(txn, edit, false)?,
@@ -62,11 +63,11 @@ impl Machine for DataMachine {
                 Operation::AtVersion(number, inner) => version::apply_at(txn, *number, inner)?,
                 Operation::RaiseVersion(conversation) => version::raise(txn, conversation)?,
                 Operation::BuildIndex => {
-                    let shards = own.as_ref().map_or(ShardRange::ALL, |own| own.shards);
-                    desk::index::build(txn, shards).map(|()| Ok(Reply::Done))?
+                    desk::index::build(txn, shards(own.as_ref())).map(|()| Ok(Reply::Done))?
                 }
+                Operation::StartJournal => desk::journal::start(txn).map(|()| Ok(Reply::Done))?,
                 Operation::Split(step) => {
-                    desk::index::update(txn, &std::mem::take(&mut changed))?;
+                    desk::index::update(txn, std::mem::take(&mut changed), shards(own.as_ref()))?;
                     split::apply::step(txn, &mut own, *step, at.index).map(|()| Ok(Reply::Done))?
                 }
             };
@@ -74,15 +75,12 @@ impl Machine for DataMachine {
                 && let Some(conversation) = operation.conversation()
             {
                 hints.note(conversation, operation, reply);
-                *changed.entry(conversation).or_default() |= matches!(
-                    operation.without_version(),
-                    Operation::AppendWith(..) | Operation::Desk(..) | Operation::Batch(_)
-                );
+                changed.note(conversation, Extent::of(operation));
             }
             replies.push(answer.unwrap_or_else(Reply::Rejected));
         }
         last.write(txn);
-        desk::index::update(txn, &changed)?;
+        desk::index::update(txn, changed, shards(own.as_ref()))?;
         let mut effects = hints.into_effects(txn)?;
         for (operation, reply) in operations.iter().zip(&replies) {
             effects.extend(effects::of_attributes(operation, reply));
@@ -90,6 +88,10 @@ impl Machine for DataMachine {
         let reply = encode_replies(&replies);
         Ok(Applied { reply, effects })
     }
+}
+
+fn shards(split: Option<&SplitRow>) -> ShardRange {
+    split.map_or(ShardRange::ALL, |own| own.shards)
 }
 
 impl Operation<'_> {
@@ -111,6 +113,7 @@ impl Operation<'_> {
             | Operation::ListedPurge(_)
             | Operation::WriteRecords(_)
             | Operation::BuildIndex
+            | Operation::StartJournal
             | Operation::Split(_) => None,
         }
     }

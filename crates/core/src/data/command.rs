@@ -53,6 +53,8 @@ pub enum Operation<'a> {
     Desk(ConversationId, DeskAction<'a>),
     /// Starts the activity index, or lists the next batch of conversations in it.
     BuildIndex,
+    /// Starts to journal messages instead of moving their conversations in the index, if that is complete.
+    StartJournal,
     /// Takes the group one step through a split.
     Split(SplitStep),
     /// Appends several messages, all or none, unless all already exist.
@@ -83,6 +85,7 @@ variants! {
         34 => Batch(batch),
         35 => AtVersion(version, operation: OneOf(&[3, 20, 21, 24, 32])),
         36 => RaiseVersion(conversation),
+        37 => StartJournal,
         40 => Split(step),
     }
 }

@@ -81,6 +81,7 @@ fn empty(txn: &Txn<'_>, operation: &mut Operation<'_>) -> Result<bool, Fault> {
         | Operation::Redact(_)
         | Operation::DropUpload(_)
         | Operation::BuildIndex
+        | Operation::StartJournal
         | Operation::Split(_) => Ok(false),
     }
 }

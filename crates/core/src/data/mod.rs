@@ -45,9 +45,12 @@ pub use command::{
     Append, CreateConversation, KeySetRef, NewParticipant, Operation, ParticipantRef, Predecessor, Purge,
     Section, decode_command, encode_command, encode_operation,
 };
+pub use desk::activity::{Activity, ActivityBefore};
+pub use desk::changes::ChangesAfter;
 pub use desk::command::DeskAction;
 pub use desk::listing::IndexRow;
-pub use desk::query::{Activity, ActivityBefore, ChangesAfter, DeskOf, IndexStatus};
+pub use desk::query::{DeskOf, IndexStatus};
+pub use desk::route::{Route, RouteOf, StaffFilter};
 pub use desk::row::DeskRow;
 pub(crate) use invariant::check_row;
 pub use key_range::{KeyRange, key_ranges};

@@ -55,6 +55,7 @@ fn change(txn: &mut Txn<'_>, operation: &Operation<'_>) -> Result<Answer, Fault>
         | Operation::DropUpload(_)
         | Operation::WriteRecords(_)
         | Operation::BuildIndex
+        | Operation::StartJournal
         | Operation::Split(_)
         | Operation::AtVersion(..)
         | Operation::RaiseVersion(_) => Err(unversioned()),

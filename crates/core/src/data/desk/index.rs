@@ -5,11 +5,14 @@ use std::collections::BTreeMap;
 
 use eunoe_types::{ConversationId, Fault, Kid};
 
-use super::listing::{IndexRow, Listing, change_key};
+use super::journal::{Entry, Journal};
+use super::listing::{IndexRow, Listing};
+use super::route::{Route, StaffFilter};
 use super::row::DeskRow;
+use crate::data::command::Operation;
 use crate::data::purge_row::erased_marker_key;
 use crate::data::query::{conversation, conversation_heads, head, participants};
-use crate::data::row::{HeadRow, ParticipantKind};
+use crate::data::row::{HeadRow, ParticipantKind, ParticipantRow};
 use crate::{ShardRange, Txn};
 
 /// Number of existing conversations that one operation lists.
@@ -17,19 +20,54 @@ const BUILD_STEP: usize = 256;
 /// Maximum agents, other than the assignee, under whom a conversation is listed: those who joined last.
 const AGENTS_MAX: usize = 32;
 
-/// The conversations that a command changed, each with whether more than its messages may have changed.
-pub(in crate::data) type Changed = BTreeMap<ConversationId, bool>;
+/// What a command changed in a conversation. Each variant includes the earlier ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::data) enum Extent {
+    /// It only got ordinary messages.
+    Appended,
+    /// Its messages or its state changed.
+    Revised,
+    /// Its agents or the time of its creation may have changed.
+    Relisted,
+}
+
+impl Extent {
+    pub(in crate::data) fn of(operation: &Operation<'_>) -> Self {
+        let operation = operation.without_version();
+        if matches!(operation, Operation::Append(_)) {
+            Self::Appended
+        } else if matches!(
+            operation,
+            Operation::AppendWith(..) | Operation::Desk(..) | Operation::Batch(_)
+        ) {
+            Self::Relisted
+        } else {
+            Self::Revised
+        }
+    }
+}
+
+/// The conversations that a command changed.
+#[derive(Default)]
+pub(in crate::data) struct Changed(BTreeMap<ConversationId, Extent>);
+
+impl Changed {
+    pub(in crate::data) fn note(&mut self, id: ConversationId, extent: Extent) {
+        let known = self.0.entry(id).or_insert(extent);
+        *known = extent.max(*known);
+    }
+}
 
 /// Lists the next batch of existing conversations of the group's shards.
 pub(in crate::data) fn build(txn: &mut Txn<'_>, shards: ShardRange) -> Result<(), Fault> {
-    let mut index = txn.decoded(&IndexRow::KEY, IndexRow::decode)?.unwrap_or_default();
+    let mut index = IndexRow::read(txn)?.unwrap_or_default();
     if index.is_complete {
         return Ok(());
     }
     let batch = conversation_heads(txn, index.after.as_ref(), BUILD_STEP)?;
     for (id, _) in &batch {
         if shards.contains(id.shard()) && !txn.contains(&Listing::key(id))? {
-            relist(txn, &mut index, id, true)?;
+            relist(txn, &mut index, id, Extent::Relisted)?;
         }
     }
     index.is_complete = batch.len() < BUILD_STEP;
@@ -38,81 +76,119 @@ pub(in crate::data) fn build(txn: &mut Txn<'_>, shards: ShardRange) -> Result<()
     Ok(())
 }
 
-/// Moves the conversations that a command changed, if the group has an index.
-pub(in crate::data) fn update(txn: &mut Txn<'_>, changed: &Changed) -> Result<(), Fault> {
-    if changed.is_empty() {
+/// Moves or journals the conversations that a command changed, if the group has an index.
+pub(in crate::data) fn update(txn: &mut Txn<'_>, changed: Changed, shards: ShardRange) -> Result<(), Fault> {
+    if changed.0.is_empty() {
         return Ok(());
     }
-    let Some(mut index) = txn.decoded(&IndexRow::KEY, IndexRow::decode)? else {
+    let Some(mut index) = IndexRow::read(txn)? else {
         return Ok(());
     };
-    for (id, is_thorough) in changed {
-        relist(txn, &mut index, id, *is_thorough)?;
+    let mut journalled: BTreeMap<Kid, Vec<Entry>> = BTreeMap::new();
+    for (id, extent) in changed.0 {
+        if extent == Extent::Appended
+            && let Some(journal) = &index.journal
+            && let Some((tenant, entry)) = journal_entry(txn, journal, id)?
+        {
+            journalled.entry(tenant).or_default().push(entry);
+        } else {
+            relist(txn, &mut index, &id, extent)?;
+        }
+    }
+    if let Some(journal) = &mut index.journal {
+        journal.add(txn, &mut index.changes, &journalled);
+        journal.fold(txn, index.changes, shards)?;
     }
     txn.put(IndexRow::KEY.to_vec(), index.encode());
     Ok(())
 }
 
-/// Removes a conversation from the index, and returns where it was.
-fn take(txn: &mut Txn<'_>, id: &ConversationId) -> Result<Option<Listing>, Fault> {
-    let old = txn.decoded(&Listing::key(id), Listing::decode)?;
-    if let Some(old) = &old {
-        old.activity_keys(id).for_each(|key| txn.delete(key));
-        txn.delete(change_key(&old.tenant, old.change));
-    }
-    Ok(old)
+/// Returns the tenant and the entry for new messages, unless the conversation must be listed again. A new author may be
+/// an agent.
+fn journal_entry(
+    txn: &Txn<'_>,
+    journal: &Journal,
+    id: ConversationId,
+) -> Result<Option<(Kid, Entry)>, Fault> {
+    let head = head(txn, &id)?.ok_or_else(missing)?;
+    let time = head.activity();
+    let listing = Listing::read(txn, &id)?;
+    let listing = listing.filter(|it| it.participants == head.participants && journal.accepts(it, time));
+    Ok(listing.and_then(|listing| {
+        let staff = listing.route?.staff;
+        Some((listing.tenant, Entry { id, time, staff }))
+    }))
 }
 
 /// Removes an erased conversation from the index.
 pub(in crate::data) fn remove(txn: &mut Txn<'_>, id: &ConversationId) -> Result<(), Fault> {
-    if take(txn, id)?.is_some() {
+    if let Some(old) = Listing::read(txn, id)? {
+        old.unlist(txn, id);
         txn.delete(Listing::key(id));
     }
     Ok(())
 }
 
-fn relist(
-    txn: &mut Txn<'_>,
-    index: &mut IndexRow,
-    id: &ConversationId,
-    is_thorough: bool,
-) -> Result<(), Fault> {
-    let missing = || Fault::broken("a changed conversation is missing");
+fn missing() -> Fault {
+    Fault::broken("a changed conversation is missing")
+}
+
+fn relist(txn: &mut Txn<'_>, index: &mut IndexRow, id: &ConversationId, extent: Extent) -> Result<(), Fault> {
     let head = head(txn, id)?.ok_or_else(missing)?;
-    let mut listing = match take(txn, id)? {
-        Some(old) if !is_thorough && old.participants == head.participants => old,
-        None if txn.contains(&erased_marker_key(&id.kid()))? => return Ok(()),
-        Some(_) | None => {
-            let row = conversation(txn, id)?.ok_or_else(missing)?;
-            Listing {
-                tenant: row.tenant,
-                agents: agents(txn, id, &head)?,
-                participants: head.participants,
-                created: row.created,
-                time: head.activity(),
-                change: 0,
-            }
-        }
+    let change = index.changes + 1;
+    let is_reusable = |old: &Listing| {
+        extent < Extent::Relisted
+            && old.participants == head.participants
+            && old.route.is_some() == index.has_journal()
     };
-    index.changes += 1;
-    listing.time = head.activity();
-    listing.change = index.changes;
-    for key in listing.activity_keys(id) {
-        txn.put(key, listing.created.0.to_be_bytes().to_vec());
+    let mut listing = match Listing::read(txn, id)?.inspect(|old| old.unlist(txn, id)) {
+        Some(old) if is_reusable(&old) => old,
+        None if txn.contains(&erased_marker_key(&id.kid()))? => return Ok(()),
+        Some(_) | None => new_listing(txn, id, &head, index.has_journal().then_some(change))?,
+    };
+    if let Some(route) = listing.route.as_mut().filter(|_| extent > Extent::Appended) {
+        route.revised = change;
     }
-    txn.put(change_key(&listing.tenant, listing.change), id.0.to_vec());
-    txn.put(Listing::key(id), listing.encode());
+    index.changes = change;
+    listing.time = head.activity();
+    listing.change = change;
+    listing.insert(txn, id);
     Ok(())
 }
 
-fn agents(txn: &Txn<'_>, id: &ConversationId, head: &HeadRow) -> Result<Vec<Kid>, Fault> {
-    let desk = DeskRow::read(txn, id)?;
+/// It has a route if `revised` is given.
+fn new_listing(
+    txn: &Txn<'_>,
+    id: &ConversationId,
+    head: &HeadRow,
+    revised: Option<u64>,
+) -> Result<Listing, Fault> {
+    let row = conversation(txn, id)?.ok_or_else(missing)?;
+    let participants = participants(txn, id)?;
+    let agents = agents(&DeskRow::read(txn, id)?, head, &participants);
+    let staff = participants
+        .iter()
+        .filter(|it| it.kind != ParticipantKind::Visitor);
+    // The assignee may also be the visitor of a ticket.
+    let staff = StaffFilter::of(staff.map(|it| it.kid).chain(agents.iter().copied()));
+    Ok(Listing {
+        tenant: row.tenant,
+        agents,
+        participants: head.participants,
+        created: row.created,
+        time: head.activity(),
+        change: 0,
+        route: revised.map(|revised| Route { staff, revised }),
+    })
+}
+
+fn agents(desk: &DeskRow, head: &HeadRow, participants: &[ParticipantRow]) -> Vec<Kid> {
     let mut agents = Vec::new();
-    for (number, row) in (0..head.participants).zip(participants(txn, id)?).rev() {
+    for (number, row) in (0..head.participants).zip(participants).rev() {
         let is_active = row.kind == ParticipantKind::Agent && !desk.removed.contains(&number);
         if desk.assignee == Some(number) || (is_active && agents.len() < AGENTS_MAX) {
             agents.push(row.kid);
         }
     }
-    Ok(agents)
+    agents
 }

@@ -2,15 +2,17 @@
 
 use eunoe_types::{ConversationId, Kid};
 
+use super::activity::activity;
+use super::changes::change;
+use super::journal::{JournalRow, with_lag};
 use super::listing::{IndexRow, Listing, change_key};
-use super::query::{activity, change};
 use super::row::DeskRow;
 use crate::data::row::HeadRow;
 use crate::invariant::Invariant as Rule;
 use crate::invariant::checks::{Pass, Unchecked, part, related_row, row_exists};
 use crate::{StateView, table};
 
-/// Checks one row of the tables from `DESK` to `CHANGE`.
+/// Checks one row of the tables from `DESK` to `CHANGE`, or of the journal.
 pub(in crate::data) fn check_row(
     pass: &mut Pass,
     view: &dyn StateView,
@@ -19,6 +21,7 @@ pub(in crate::data) fn check_row(
 ) -> Result<(), Unchecked> {
     let head = |id: &ConversationId| related_row(view, &HeadRow::key(id), HeadRow::decode);
     let listing = |id: &ConversationId| related_row(view, &Listing::key(id), Listing::decode);
+    let index = || related_row(view, &IndexRow::KEY, IndexRow::decode);
     match key.first().copied().unwrap_or_default() {
         table::DESK => {
             let desk = DeskRow::decode(value)?;
@@ -36,7 +39,9 @@ pub(in crate::data) fn check_row(
         table::LISTING => {
             let id = ConversationId(part(key, 0)?);
             let row = Listing::decode(value)?;
-            let mut is_listed = head(&id)?.is_some_and(|head| head.activity() == row.time);
+            let has_journal = index()?.is_some_and(|index| index.has_journal());
+            let latest = if has_journal { with_lag(row.time) } else { row.time };
+            let mut is_listed = head(&id)?.is_some_and(|head| (row.time..=latest).contains(&head.activity()));
             for key in row
                 .activity_keys(&id)
                 .chain([change_key(&row.tenant, row.change)])
@@ -57,6 +62,12 @@ pub(in crate::data) fn check_row(
                 listing(&id)?.is_some_and(|row| (row.tenant, row.change) == (tenant, number)),
                 Rule::ActivityListed,
             );
+        }
+        table::MESSAGE_JOURNAL => {
+            let row = JournalRow::decode(key, value)?;
+            let is_counted = index()?.is_some_and(|index| index.has_journal() && row.last <= index.changes);
+            let is_bounded = row.entries().all(|(_, entry)| entry.time <= row.newest());
+            pass.expect(is_counted && is_bounded, Rule::ActivityListed);
         }
         _ => return Err(Unchecked::Malformed),
     }

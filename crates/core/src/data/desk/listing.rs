@@ -1,9 +1,12 @@
 //! The rows of the activity index.
 
-use eunoe_types::{ConversationId, Kid, TimeMs, limits};
+use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Fault, Kid, TimeMs, limits};
 
-use crate::encoding::{List, Trailing, row};
-use crate::table;
+use super::journal::Journal;
+use super::route::Route;
+use crate::encoding::{Field, Form as _, List, Trailing, decode_whole, encode_whole, row};
+use crate::state_view::decoded;
+use crate::{StateView, Txn, table};
 
 /// The progress of a group's index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -14,12 +17,51 @@ pub struct IndexRow {
     pub is_complete: bool,
     /// Until then, the conversation up to which all are.
     pub(super) after: Option<ConversationId>,
+    /// Present once messages are journalled. Only a complete index has a journal.
+    pub(super) journal: Option<Journal>,
 }
 
-row! { IndexRow { changes, is_complete, after: Trailing } }
+impl Field<'_> for IndexRow {
+    fn put(&self, e: &mut Encoder) {
+        self.changes.put(e);
+        self.is_complete.put(e);
+        Trailing.put_as(&self.after, e);
+        Trailing.put_as(&self.journal, e);
+    }
+
+    fn take(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        let mut row = Self {
+            changes: Field::take(d)?,
+            is_complete: Field::take(d)?,
+            ..Self::default()
+        };
+        match row.is_complete {
+            true => row.journal = Trailing.take_as(d)?,
+            false => row.after = Trailing.take_as(d)?,
+        }
+        Ok(row)
+    }
+}
 
 impl IndexRow {
     pub(super) const KEY: [u8; 1] = [table::INDEX];
+
+    /// Whether messages are journalled.
+    pub fn has_journal(&self) -> bool {
+        self.journal.is_some()
+    }
+
+    pub(in crate::data) fn read(view: &dyn StateView) -> Result<Option<Self>, Fault> {
+        decoded(view, &Self::KEY, Self::decode)
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        encode_whole(self)
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        decode_whole(bytes)
+    }
 }
 
 /// Where the index lists a conversation.
@@ -31,9 +73,10 @@ pub(super) struct Listing {
     /// The number of participants when `agents` was determined.
     pub(super) participants: u32,
     pub(super) created: TimeMs,
-    /// See [`HeadRow::activity`](crate::data::HeadRow::activity).
+    /// See [`HeadRow::activity`](crate::data::HeadRow::activity). The journal may have a later one.
     pub(super) time: TimeMs,
     pub(super) change: u64,
+    pub(super) route: Option<Route>,
 }
 
 row! {
@@ -44,12 +87,32 @@ row! {
         time,
         change,
         agents: List(limits::PARTICIPANTS_MAX),
+        route: Trailing,
     }
 }
 
 impl Listing {
     pub(super) fn key(id: &ConversationId) -> Vec<u8> {
         table::key(table::LISTING, &[id.as_bytes()])
+    }
+
+    pub(super) fn read(view: &dyn StateView, id: &ConversationId) -> Result<Option<Self>, Fault> {
+        decoded(view, &Self::key(id), Self::decode)
+    }
+
+    /// Stores it, with the rows that list the conversation.
+    pub(super) fn insert(&self, txn: &mut Txn<'_>, id: &ConversationId) {
+        for key in self.activity_keys(id) {
+            txn.put(key, self.created.0.to_be_bytes().to_vec());
+        }
+        txn.put(change_key(&self.tenant, self.change), id.0.to_vec());
+        txn.put(Self::key(id), self.encode());
+    }
+
+    /// Deletes the rows that list the conversation.
+    pub(super) fn unlist(&self, txn: &mut Txn<'_>, id: &ConversationId) {
+        self.activity_keys(id).for_each(|key| txn.delete(key));
+        txn.delete(change_key(&self.tenant, self.change));
     }
 
     /// The keys of its activity rows. Their value is the time of creation.

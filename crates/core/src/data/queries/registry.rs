@@ -1,7 +1,7 @@
 //! The queries that a replica answers. A tag never changes its fields or the rows that its query reads, because
 //! nodes of two releases ask each other during an upgrade. A changed query gets a new tag.
 
-use eunoe_types::{DecodeError, Decoder, Encoder, Fault};
+use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Fault};
 
 use super::transcript::Recorder;
 use super::{
@@ -12,7 +12,10 @@ use super::{
     VersionsUnderKey,
 };
 use crate::StateView;
-use crate::data::desk::query::{ActivityBefore, ChangesAfter, DeskOf, IndexStatus};
+use crate::data::desk::activity::{Activity, ActivityBefore};
+use crate::data::desk::changes::ChangesAfter;
+use crate::data::desk::query::{DeskOf, IndexQuery, IndexStatus, has_journal};
+use crate::data::desk::route::RouteOf;
 use crate::encoding::{Field, fields};
 
 /// Maximum parts of one query.
@@ -29,9 +32,16 @@ pub enum AnswerError {
     Fault(#[from] Fault),
 }
 
+/// A query of the index is sent after an [`IndexStatus`], from which the asking node learns whether there is a journal.
+/// The replica learns it without a trace in the transcript. Nodes of release 0.3.0 can thus ask and answer: no group has
+/// a journal while one of them is a member.
 macro_rules! registry {
-    ($($tag:literal $type:ident { $($field:tt),* })*) => {
+    (
+        $($tag:literal $type:ident { $($field:tt),* })*
+        of_index: $($index_tag:literal $index_type:ident -> $rows:ty { $($index_field:tt),* })*
+    ) => {
         $(fields! { $type { $($field),* } })*
+        $(fields! { $index_type { $($index_field),* } })*
 
         $(impl Request for $type {
             fn encode(&self, e: &mut Encoder) {
@@ -39,9 +49,25 @@ macro_rules! registry {
             }
         })*
 
-        fn run_next(d: &mut Decoder<'_>, view: &dyn StateView) -> Result<(), AnswerError> {
+        $(impl Request for $index_type {
+            fn encode(&self, e: &mut Encoder) {
+                IndexStatus.encode(e);
+                self.put(e.u8($index_tag));
+            }
+        })*
+
+        $(impl Query for $index_type {
+            type Answer = $rows;
+
+            fn run(&self, view: &dyn StateView) -> Result<$rows, Fault> {
+                self.read(view, has_journal(view)?)
+            }
+        })*
+
+        fn run_next(d: &mut Decoder<'_>, view: &dyn StateView, recorder: &Recorder<'_>) -> Result<(), AnswerError> {
             match d.u8()? {
-                $($tag => Ok($type::take(d)?.run(view).map(drop)?),)*
+                $($tag => Ok($type::take(d)?.run(recorder).map(drop)?),)*
+                $($index_tag => Ok($index_type::take(d)?.read(recorder, has_journal(view)?).map(drop)?),)*
                 unknown => Err(DecodeError::UnknownTag(unknown).into()),
             }
         }
@@ -73,8 +99,6 @@ registry! {
     22 ClosedClassAfter { 0 }
     23 ClosedAfter { class, after, rows }
     24 IndexStatus {}
-    25 ActivityBefore { owner, before, rows }
-    26 ChangesAfter { tenant, after, rows }
     27 RecordOf { 0 }
     28 RecordsUnder { prefix, after, rows }
     29 RecordsIn { collection, after, rows }
@@ -82,6 +106,10 @@ registry! {
     31 ActivityOf { kid, after, rows, hides_notes }
     32 ThreadFrom { page, root }
     33 ParentRefusal { id, parent, purpose, is_private }
+    34 RouteOf { 0 }
+    of_index:
+    25 ActivityBefore -> Vec<Activity> { owner, before, rows }
+    26 ChangesAfter -> Vec<(u64, ConversationId)> { tenant, after, rows }
 }
 
 /// Runs an encoded query, and returns the rows that it read. [`replay`](super::replay) turns them into the answer.
@@ -90,7 +118,7 @@ pub fn answer(view: &dyn StateView, query: &[u8]) -> Result<Vec<u8>, AnswerError
     let recorder = Recorder::new(view);
     for _ in 0..PARTS_MAX {
         if !d.is_empty() {
-            run_next(&mut d, &recorder)?;
+            run_next(&mut d, view, &recorder)?;
         }
     }
     d.finish()?;

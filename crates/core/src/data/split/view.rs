@@ -1,11 +1,11 @@
 //! Views that hide the rows of other shards. A lookup is not filtered, because its caller has chosen the group by
-//! the shard of what it looks up.
+//! the shard of what it looks up. Only a listing is: the journal names the conversations of all shards.
 
 use eunoe_types::{Fault, VirtualShard};
 
 use super::owner::{Owner, is_by_conversation, successor};
 use super::row::{SplitRow, SplitStage};
-use crate::{Row, RowVisitor, ScanRange, ShardRange, StateView};
+use crate::{Row, RowVisitor, ScanRange, ShardRange, StateView, table};
 
 /// Runs `read` on the rows of `shards`, or of the whole group if the caller knows of no split of it. `None` if the
 /// group has given up some of these shards.
@@ -54,6 +54,9 @@ impl Within<'_> {
 
 impl StateView for Within<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
+        if key.first() == Some(&table::LISTING) && self.foreign_owner(key, &[]).is_some() {
+            return Ok(None);
+        }
         self.view.get(key)
     }
 

@@ -8,7 +8,7 @@ use eunoe_core::data::{
     ClosedClassAfter, ConversationIdsOf, ConversationOf, ConversationsOf, DataMachine, DeskOf, FirstVisitor,
     HeadOf, HeadsAfter, IndexStatus, KeyCounts, KeySetRef, KeysAfter, MessageAt, MessageRef, MessageSeq,
     MessagesFrom, NewsAfter, OlderMessages, Operation, ParticipantByKey, ParticipantsOf, Query, ReadLimit,
-    RecentKeySets, RecordOf, RecordsIn, RecordsUnder, Request as _, SearchStart, Section, Start,
+    RecentKeySets, RecordOf, RecordsIn, RecordsUnder, Request as _, RouteOf, SearchStart, Section, Start,
     UploadsAfter, VersionsUnderKey, Viewer,
 };
 use eunoe_core::record::{Collection, RecordName};
@@ -167,6 +167,7 @@ proptest! {
         let mut rows = Rows::default();
         run(&DataMachine, &mut rows, &commands(&operations), 8);
         all_queries(id, kid, number, flag, &mut Compare(&rows, at, bits));
+        Compare(&rows, at, bits).check(RouteOf(id));
     }
 }
 
@@ -227,9 +228,12 @@ struct Exchanges(Rows, Vec<u8>);
 
 impl Check for Exchanges {
     fn check<Q: Query>(&mut self, query: Q) {
-        self.1.extend(query.to_bytes());
+        let sent = query.to_bytes();
+        // Earlier releases send a query of the index without the query for its status.
+        let released = sent.strip_prefix(&IndexStatus.to_bytes()[..]).unwrap_or(&sent);
+        self.1.extend(released);
         self.1
-            .extend(data::answer(&self.0, &query.to_bytes()).expect("the state is sound"));
+            .extend(data::answer(&self.0, released).expect("the state is sound"));
     }
 }
 

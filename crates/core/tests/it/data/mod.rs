@@ -6,6 +6,7 @@ mod batch;
 pub(crate) mod desk;
 pub(crate) mod generate;
 mod invariants;
+mod journal;
 mod malformed;
 mod properties;
 mod purge;

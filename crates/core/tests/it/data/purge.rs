@@ -217,6 +217,7 @@ proptest! {
                 | Operation::Desk(..)
                 | Operation::Batch(_)
                 | Operation::BuildIndex
+| Operation::StartJournal
                 | Operation::AtVersion(..)
                 | Operation::RaiseVersion(_)
                 | Operation::Split(_)

@@ -171,3 +171,30 @@ fn parents_match_golden_bytes() {
         Ok(rejections.map(Reply::Rejected).to_vec())
     );
 }
+
+#[test]
+fn the_journal_of_messages_matches_golden_bytes() {
+    let operations = [
+        Operation::BuildIndex,
+        Operation::StartJournal,
+        create(CHAT),
+        assign(CHAT, 0x21),
+        Operation::Append(message(CHAT, 1, 300)),
+    ];
+    let mut rows = Rows::default();
+    run(&DataMachine, &mut rows, &generate::commands(&operations), 1);
+    rows.0.retain(|key, _| [0x9c, 0x9d, 0xb3].contains(&key[0]));
+    let golden = [
+        ("9c", "010301ac020000000000000000000000000000000000"),
+        (
+            "9d11111111111111111111111111111111",
+            "013131313131313131313131313131313101c801c801020121212121212121212121212121212121808080802002",
+        ),
+        (
+            "b3313131313131313131313131313131310000000000000003",
+            "0100ac020111111111111111111111111111111111ac028080808020",
+        ),
+    ];
+    assert_golden(&golden, &rows_of(&rows));
+    assert_eq!(data::encode_operation(&Operation::StartJournal), [37]);
+}

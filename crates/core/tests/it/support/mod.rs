@@ -19,14 +19,11 @@ impl StateView for Rows {
     }
 
     fn scan(&self, range: &ScanRange<'_>) -> Result<Vec<Row>, Fault> {
-        let inside = self
-            .0
-            .range(range.from.to_vec()..range.to.to_vec())
-            .map(|(key, value)| (key.clone(), value.clone()));
-        let ordered: Vec<Row> = if range.backward {
-            inside.rev().collect()
+        let inside = self.0.range(range.from.to_vec()..range.to.to_vec());
+        let ordered: Box<dyn Iterator<Item = _>> = if range.backward {
+            Box::new(inside.rev())
         } else {
-            inside.collect()
+            Box::new(inside)
         };
         let mut bytes = 0;
         let fits = |row: &Row| {
@@ -35,7 +32,7 @@ impl StateView for Rows {
             !crossed
         };
         Ok(ordered
-            .into_iter()
+            .map(|(key, value)| (key.clone(), value.clone()))
             .take(range.rows_max)
             .take_while(fits)
             .collect())
@@ -80,8 +77,7 @@ pub(crate) fn run_from(
 ) -> Vec<CommandOutput> {
     let mut answers = Vec::new();
     for commands in commands.chunks(batch.max(1)) {
-        let view = rows.clone();
-        let mut txn = Txn::new(&view);
+        let mut txn = Txn::new(&*rows);
         for command in commands {
             let at = LogPosition {
                 term: 1,

@@ -1,0 +1,53 @@
+//! Tells a watch whom a conversation's change may concern, and whether it only got messages.
+
+use eunoe_types::{ConversationId, Fault, Kid};
+
+use super::listing::Listing;
+use crate::StateView;
+use crate::data::queries::Query;
+use crate::encoding::fields;
+
+/// A Bloom filter of the keys of those who ever took part in a conversation as staff.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StaffFilter(u64);
+
+fields! { StaffFilter { 0 } }
+
+impl StaffFilter {
+    pub(super) fn of(staff: impl IntoIterator<Item = Kid>) -> Self {
+        Self(staff.into_iter().fold(0, |all, kid| all | Self::bits(&kid)))
+    }
+
+    /// The last bytes of a key's id are random.
+    fn bits(kid: &Kid) -> u64 {
+        1 << (kid.0[14] % 64) | 1 << (kid.0[15] % 64)
+    }
+
+    /// False only if the key is not among them.
+    pub fn may_contain(self, kid: &Kid) -> bool {
+        self.0 & Self::bits(kid) == Self::bits(kid)
+    }
+}
+
+/// What a listing has for watches, in a group with a journal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Route {
+    /// The conversation's agents and bots, including those who were removed.
+    pub staff: StaffFilter,
+    /// The number of its last change other than ordinary messages of known participants.
+    pub revised: u64,
+}
+
+fields! { Route { staff, revised } }
+
+/// Asks for a conversation's route. `None` if it has not changed since the journal started, or was purged. Needs
+/// [`Capability::MessageJournal`](crate::Capability::MessageJournal).
+pub struct RouteOf(pub ConversationId);
+
+impl Query for RouteOf {
+    type Answer = Option<Route>;
+
+    fn run(&self, view: &dyn StateView) -> Result<Option<Route>, Fault> {
+        Ok(Listing::read(view, &self.0)?.and_then(|listing| listing.route))
+    }
+}
