@@ -187,6 +187,8 @@ capabilities! {
         CompleteChanges,
         /// Data groups journal messages instead of rewriting the activity index for each.
         MessageJournal,
+        /// The rows of erased conversations are deleted.
+        RowDeletion,
     }
 }
 

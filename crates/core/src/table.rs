@@ -269,6 +269,8 @@ pub(crate) const VISIBILITY_JOURNAL: u8 = 0xb1;
 pub(crate) const LAST_VISIBILITY_CHANGE: u8 = 0xb2;
 /// Data groups: the latest messages that the activity index does not reflect, by tenant and number of change.
 pub(crate) const MESSAGE_JOURNAL: u8 = 0xb3;
+/// Data groups: how far the rows of erased conversations are deleted. It has one row.
+pub(crate) const DELETION: u8 = 0xb4;
 
 /// Builds a key of `table` from its parts.
 pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {

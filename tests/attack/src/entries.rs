@@ -87,6 +87,7 @@ fn add_command(evidence: &mut Evidence, group: u32, command: &[u8]) -> Option<()
             | Operation::DropUpload(_)
             | Operation::BuildIndex
             | Operation::StartJournal
+            | Operation::DeleteErased(_)
             | Operation::AtVersion(..)
             | Operation::RaiseVersion(_)
             | Operation::Split(_)

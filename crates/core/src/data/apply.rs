@@ -12,7 +12,7 @@ use super::query::head;
 use super::reply::{Rejection, Reply, encode_replies};
 use super::row::{ConversationRow, ConversationState, HeadRow, ParticipantRow, SubjectRow, UsableKeySets};
 use super::split::row::SplitRow;
-use super::{append, attach, batch, desk, purge, records, revise, split, version};
+use super::{append, attach, batch, deletion, desk, purge, records, revise, split, version};
 use crate::{Applied, Machine, ShardRange, Txn};
 
 /// The state machine of a data group.
@@ -35,6 +35,10 @@ impl Machine for DataMachine {
                 replies.push(Reply::Rejected(rejection));
                 continue;
             }
+            if deletion::refuses(txn, operation)? {
+                replies.push(Reply::Rejected(Rejection::KeyErased));
+                continue;
+            }
             if !matches!(operation, Operation::Append(_)) {
                 last.write(txn);
             }
@@ -51,6 +55,7 @@ impl Machine for DataMachine {
                         .for_each(|id| changed.note(id, Extent::Revised));
                     answer
                 }
+                Operation::DeleteErased(request) => deletion::delete(txn, request)?,
                 Operation::Edit(edit) => revise::edit(txn, edit, false)?,
                 Operation::Rectify(edit) => revise::edit(txn, edit, true)?,
                 Operation::WriteRecords(writes) => records::write(txn, writes)?,
@@ -114,6 +119,7 @@ impl Operation<'_> {
             | Operation::WriteRecords(_)
             | Operation::BuildIndex
             | Operation::StartJournal
+            | Operation::DeleteErased(_)
             | Operation::Split(_) => None,
         }
     }

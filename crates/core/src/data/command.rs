@@ -35,6 +35,8 @@ pub enum Operation<'a> {
     /// Like [`Purge`](Self::Purge), and lists the conversations as changed. It deletes the rows by which a reader of
     /// changes who is behind would find them.
     ListedPurge(Purge),
+    /// Deletes the rows of those purged keys that are conversations, up to the budget of one operation.
+    DeleteErased(Purge),
     /// Replaces a message's content, unless this edit was already applied.
     Edit(Edit<'a>),
     /// Removes a message's content.
@@ -73,6 +75,7 @@ variants! {
         3 => Close { conversation, time },
         10 => Purge(purge),
         11 => ListedPurge(purge),
+        12 => DeleteErased(purge),
         20 => Edit(edit),
         21 => Redact(redact),
         22 => StoreChunk(chunk),

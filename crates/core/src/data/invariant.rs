@@ -3,6 +3,8 @@
 use eunoe_types::{AttachmentId, ConversationId, Fault, Kid, MessageId, Seq};
 
 use super::attachment::{AttachmentRow, ChunkRow, UploadRow};
+use super::deletion::{self, DeletionRow};
+use super::desk::row::DeskRow;
 use super::key_set_use::OutOfOrderUse;
 use super::parent;
 use super::purge_row::{ClosedConversation, PurgeRow, erased_marker_key};
@@ -24,6 +26,12 @@ pub(crate) fn check_row(
 ) -> Result<(), Unchecked> {
     let table = key.first().copied().unwrap_or_default();
     let id = |skip| Ok::<_, Unchecked>(ConversationId(part(key, skip)?));
+    if let Some(id) = deletion::conversation_of(key)
+        && has_placeholders(view, &id)?
+    {
+        pass.expect(deletion::is_pending(view, key)?, Rule::ErasedIsPurged);
+        return Ok(());
+    }
     match table {
         table::CONVERSATION => conversation(pass, view, &id(0)?, value),
         table::HEAD => head(pass, view, &id(0)?, value),
@@ -34,6 +42,7 @@ pub(crate) fn check_row(
         table::SUBJECT => subject(pass, view, &Kid(part(key, 0)?), &id(16)?, value),
         table::ERASED_KEY => Ok(()),
         table::PURGE => Ok(PurgeRow::decode(value).map(|_| ())?),
+        table::DELETION => Ok(DeletionRow::decode(value).map(|_| ())?),
         table::SPLIT => Ok(super::SplitRow::decode(value).map(|_| ())?),
         table::CLOSED => closed(pass, view, &ClosedConversation::read(key)?),
         table::OUT_OF_ORDER_USE => {
@@ -65,6 +74,11 @@ fn head_of(view: &dyn StateView, id: &ConversationId) -> Result<Option<HeadRow>,
     Ok(related_row(view, &HeadRow::key(id), HeadRow::decode)?)
 }
 
+fn has_placeholders(view: &dyn StateView, id: &ConversationId) -> Result<bool, Unchecked> {
+    let desk = related_row(view, &DeskRow::key(id), DeskRow::decode)?;
+    Ok(desk.is_some_and(|desk| desk.placeholders.is_some()))
+}
+
 fn message_at(view: &dyn StateView, id: &ConversationId, seq: Seq) -> Result<Option<MessageRow>, Unchecked> {
     Ok(related_row(view, &MessageRow::key(id, seq), MessageRow::decode)?)
 }
@@ -90,7 +104,12 @@ fn head(pass: &mut Pass, view: &dyn StateView, id: &ConversationId, value: &[u8]
         row_exists(view, &ConversationRow::key(id))?,
         Rule::ConversationHasHead,
     );
-    if head.last_seq > Seq(0) {
+    let has_rows = !has_placeholders(view, id)?;
+    pass.expect(
+        has_rows || row_exists(view, &erased_marker_key(&id.kid()))?,
+        Rule::ErasedIsPurged,
+    );
+    if has_rows && head.last_seq > Seq(0) {
         let last = message_at(view, id, head.last_seq)?;
         pass.expect(last.is_some(), Rule::MessagesWithoutGap);
         let matches = |row: MessageRow| {
@@ -105,7 +124,7 @@ fn head(pass: &mut Pass, view: &dyn StateView, id: &ConversationId, value: &[u8]
         let found_row = row_exists(view, &ParticipantRow::key(id, last))?;
         pass.expect(found_row, Rule::ParticipantsNumbered);
     }
-    if let Some(last) = head.key_sets.checked_sub(1) {
+    if let Some(last) = head.key_sets.checked_sub(1).filter(|_| has_rows) {
         pass.expect(
             row_exists(view, &KeySetRow::key(id, last))?,
             Rule::KeySetsNumbered,

@@ -82,6 +82,7 @@ fn empty(txn: &Txn<'_>, operation: &mut Operation<'_>) -> Result<bool, Fault> {
         | Operation::DropUpload(_)
         | Operation::BuildIndex
         | Operation::StartJournal
+        | Operation::DeleteErased(_)
         | Operation::Split(_) => Ok(false),
     }
 }

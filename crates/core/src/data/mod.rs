@@ -13,6 +13,7 @@ mod batch;
 #[cfg(test)]
 mod codec_test;
 mod command;
+mod deletion;
 mod desk;
 mod effects;
 #[cfg(feature = "fuzzing")]
@@ -24,6 +25,7 @@ mod last_head;
 mod late;
 mod obsolete;
 mod parent;
+mod placeholders;
 mod purge;
 mod purge_row;
 mod queries;
@@ -45,6 +47,7 @@ pub use command::{
     Append, CreateConversation, KeySetRef, NewParticipant, Operation, ParticipantRef, Predecessor, Purge,
     Section, decode_command, encode_command, encode_operation,
 };
+pub use deletion::deleted;
 pub use desk::activity::{Activity, ActivityBefore};
 pub use desk::changes::ChangesAfter;
 pub use desk::command::DeskAction;
@@ -57,6 +60,7 @@ pub use key_range::{KeyRange, key_ranges};
 pub use late::without_erased_ciphertext;
 pub use obsolete::ObsoleteKeys;
 pub use parent::row::{ChildKind, Parent};
+pub use placeholders::Placeholders;
 pub use purge_row::ClosedConversation;
 pub use queries::usage::{Usage, UsageStep, usage};
 pub use queries::{

@@ -21,13 +21,14 @@ const ATTACHMENT_KEY_BYTES: usize = 1 + size_of::<ConversationId>() + size_of::<
 
 /// Tables whose values never contain ciphertext, so overwriting one leaves nothing to purge. A table that is
 /// missing here costs a lookup for each write. One that is listed wrongly makes PURGED untrue.
-const TABLES_WITHOUT_CIPHERTEXT: [u8; 20] = [
+const TABLES_WITHOUT_CIPHERTEXT: [u8; 21] = [
     table::HEAD,
     table::MESSAGE_ID,
     table::KEY_SET,
     table::SUBJECT,
     table::ERASED_KEY,
     table::PURGE,
+    table::DELETION,
     table::CLOSED,
     table::OUT_OF_ORDER_USE,
     table::UPLOAD,

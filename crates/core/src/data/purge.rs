@@ -14,6 +14,7 @@ use eunoe_types::{AttachmentId, ConversationId, Fault, Kid, Seq, limits};
 use super::apply::Answer;
 use super::attachment::{AttachmentRow, ChunkRow};
 use super::command::Purge;
+use super::desk::row::DeskRow;
 use super::key_set_use::OutOfOrderUse;
 use super::purge_row::{ClosedConversation, PurgeCursor, PurgeRow, erased_marker_key};
 use super::query::head;
@@ -159,6 +160,10 @@ fn purge_conversation(
     let Some(mut head) = head(txn, &cursor.conversation)? else {
         return Err(Fault::broken("a key refers to a conversation without a head"));
     };
+    if DeskRow::read(txn, &cursor.conversation)?.placeholders.is_some() {
+        budget.take(0);
+        return Ok(true);
+    }
     if cursor.set == 0 {
         empty_names(txn, kid, &cursor.conversation, &head)?;
     }

@@ -56,6 +56,7 @@ fn change(txn: &mut Txn<'_>, operation: &Operation<'_>) -> Result<Answer, Fault>
         | Operation::WriteRecords(_)
         | Operation::BuildIndex
         | Operation::StartJournal
+        | Operation::DeleteErased(_)
         | Operation::Split(_)
         | Operation::AtVersion(..)
         | Operation::RaiseVersion(_) => Err(unversioned()),

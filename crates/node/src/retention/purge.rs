@@ -1,6 +1,6 @@
 //! Purges ciphertext of erased keys from the data groups. Each group's leader processes the erased keys in
 //! numerical order, from the position recorded in the group's state. This only reclaims space: the data was
-//! already unreadable. After a split, the leader first trims the rows of the other half.
+//! already unreadable. The rows of erased conversations are then deleted. After a split, the leader first trims the rows of the other half.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::failpoint::{self, Failpoint};
-use eunoe_cluster::groups::wait_changed;
+use eunoe_cluster::groups::{DataGroup, Groups, wait_changed};
 use eunoe_cluster::node_error::NodeError;
 use eunoe_core::Capability;
 use eunoe_core::control::{self, GroupPhase};
@@ -75,11 +75,12 @@ async fn step(shared: &Arc<NodeContext>, group: &GroupHandle, redacted: &mut u64
         Some(SplitStage::Done) | None if !is_splitting => {}
         Some(_) | None => return Ok(false),
     }
+    let has_deleted = delete_rows(&groups, group, data).await?;
     let done = group.with_view(data::purged)??;
     let control = groups.control();
     let keys = control.with_view(|view| control::erased_keys(view, done, STEP_KEYS))??;
     if keys.is_empty() {
-        return Ok(false);
+        return Ok(has_deleted);
     }
     let first = done + 1;
     data.remote().observe(group)?;
@@ -101,6 +102,30 @@ async fn step(shared: &Arc<NodeContext>, group: &GroupHandle, redacted: &mut u64
     };
     if let Err(error) = data.propose_one(&purge).await {
         tracing::debug!(group = %group.id(), %error, "a purge step got no reply; retrying");
+    }
+    Ok(true)
+}
+
+/// Deletes rows of erased conversations that the purge has passed, and returns whether there may be any. After an upgrade
+/// this starts with the first key that was ever erased.
+async fn delete_rows(groups: &Groups, group: &GroupHandle, data: DataGroup<'_>) -> Result<bool, NodeError> {
+    let control = groups.control();
+    let done = group.with_view(data::deleted)??;
+    let left = group.with_view(data::purged)??.saturating_sub(done);
+    if left == 0 || !control.with_view(|view| Capability::RowDeletion.is_enabled(view))?? {
+        return Ok(false);
+    }
+    let count = usize::try_from(left).map_or(STEP_KEYS, |left| left.min(STEP_KEYS));
+    let keys = control.with_view(|view| control::erased_keys(view, done, count))??;
+    if keys.is_empty() {
+        return Ok(false);
+    }
+    let first = done + 1;
+    if let Err(error) = data
+        .propose_one(&Operation::DeleteErased(Purge { first, keys }))
+        .await
+    {
+        tracing::debug!(group = %group.id(), %error, "a deletion of rows got no reply; retrying");
     }
     Ok(true)
 }

@@ -57,6 +57,9 @@ impl ChatService {
 
         let stored = stored(&self.context.groups, &conversation, &id).await?;
         let sight = self.sight(&conversation, viewer).await?;
+        if sight.desk.placeholders.is_some() {
+            return Err(ApiError::erased());
+        }
         let stored = stored.filter(|stored| stored.row.message.is_some_and(|seq| !sight.hides(seq)));
         let stored = stored.ok_or_else(|| {
             ApiError::not_found(

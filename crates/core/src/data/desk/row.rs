@@ -2,6 +2,7 @@
 
 use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Fault, Seq, TimeMs, limits};
 
+use crate::data::placeholders::Placeholders;
 use crate::data::query;
 use crate::state_view::decoded;
 use crate::{FORMAT, StateView, known_format, table};
@@ -21,6 +22,9 @@ pub struct DeskRow {
     pub version: u64,
     /// The last annotation that visitors see, and the conversation's activity as they saw it then.
     pub last_annotation: Option<(Seq, TimeMs)>,
+    /// Present once the conversation is erased and loses its messages' rows. It is here because every query of messages
+    /// reads this row anyway.
+    pub placeholders: Option<Placeholders>,
 }
 
 impl DeskRow {
@@ -49,6 +53,9 @@ impl DeskRow {
         id: &ConversationId,
         last: Seq,
     ) -> Result<TimeMs, Fault> {
+        if let Some(placeholders) = self.placeholders {
+            return Ok(placeholders.time);
+        }
         let last = self.stored_seq(self.public_seq(last));
         if let Some((_, time)) = self.last_annotation.filter(|(seq, _)| *seq == last) {
             return Ok(time);
@@ -85,26 +92,37 @@ impl DeskRow {
             e.varint(seq.0);
         }
         e.varint(self.version);
-        if let Some((seq, time)) = self.last_annotation {
+        // No message has the number 0, so it marks the placeholders. They have no annotations.
+        if let Some(Placeholders { last, time }) = self.placeholders {
+            e.varint(0).varint(last.0).varint(time.0);
+        } else if let Some((seq, time)) = self.last_annotation {
             e.varint(seq.0).varint(time.0);
         }
         e.finish()
     }
 
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+    pub(in crate::data) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut d = Decoder::new(bytes);
         known_format(&mut d)?;
-        let row = Self {
+        let mut row = Self {
             has_records: d.flag()?,
             assignee: d.varint_u32()?.checked_sub(1),
             removed: d.list(limits::PARTICIPANTS_MAX, Decoder::varint_u32)?,
             notes: d.list(limits::NOTES_MAX, |d| d.varint().map(Seq))?,
             version: d.varint()?,
-            last_annotation: match d.is_empty() {
-                true => None,
-                false => Some((Seq(d.varint()?), TimeMs(d.varint()?))),
-            },
+            ..Self::default()
         };
+        if !d.is_empty() {
+            match d.varint()? {
+                0 => {
+                    row.placeholders = Some(Placeholders {
+                        last: Seq(d.varint()?),
+                        time: TimeMs(d.varint()?),
+                    });
+                }
+                seq => row.last_annotation = Some((Seq(seq), TimeMs(d.varint()?))),
+            }
+        }
         d.finish()?;
         let is_ordered = row.notes.is_sorted_by(|a, b| a < b) && row.notes.first() != Some(&Seq(0));
         is_ordered.then_some(row).ok_or(DecodeError::Range)
@@ -124,6 +142,7 @@ mod tests {
             has_records: true,
             version: 9,
             last_annotation: None,
+            placeholders: None,
         };
         assert_eq!(
             [0, 1, 2, 3, 4].map(|public| row.stored_seq(Seq(public)).0),

@@ -5,6 +5,7 @@ use eunoe_types::{AttachmentId, ConversationId, Fault, TimeMs, limits};
 use super::Query;
 use crate::StateView;
 use crate::data::attachment::{AttachmentRow, ChunkRow};
+use crate::data::desk::row::DeskRow;
 use crate::data::query::{self, AttachmentName};
 use crate::data::row::KeySetRow;
 
@@ -19,6 +20,9 @@ impl Query for AttachmentOf {
             return Ok(None);
         };
         let set = query::key_set(view, &self.0, row.key_set)?;
+        if set.is_none() && DeskRow::read(view, &self.0)?.placeholders.is_some() {
+            return Ok(None);
+        }
         let set = set.ok_or_else(|| Fault::broken("an attachment's key set is missing"))?;
         Ok(Some((row, set)))
     }

@@ -4,6 +4,7 @@ use eunoe_types::{ConversationId, Fault, Kid};
 
 use super::Query;
 use crate::StateView;
+use crate::data::desk::row::DeskRow;
 use crate::data::query;
 use crate::data::row::{ConversationRow, HeadRow, KeySetRow, ParticipantKind, ParticipantRow};
 use crate::encoding::fields;
@@ -148,7 +149,11 @@ impl Query for KeysAfter {
             .key_sets
             .clamp(known.key_sets, known.key_sets.saturating_add(KEY_SETS_MAX));
         for number in known.key_sets..keys.next.key_sets {
-            let set = query::key_set(view, id, number)?;
+            let mut set = query::key_set(view, id, number)?;
+            // An erased conversation keeps only its first set. Any of them is equally unusable.
+            if set.is_none() && DeskRow::read(view, id)?.placeholders.is_some() {
+                set = query::key_set(view, id, 0)?;
+            }
             keys.key_sets
                 .push(set.ok_or_else(|| Fault::broken("a conversation's key set is missing"))?);
         }

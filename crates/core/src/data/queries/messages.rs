@@ -43,9 +43,9 @@ impl Query for MessageAt {
         let sight = Sight::read(view, &self.id, self.viewer)?;
         let seq = match self.message {
             MessageRef::Seq(seq) => Some(sight.stored(seq)),
-            MessageRef::Id(message) => query::message_seq(view, &self.id, &message)?,
+            MessageRef::Id(message) => sight.message_seq(view, &self.id, &message)?,
         };
-        let row = seq.map_or(Ok(None), |seq| query::message(view, &self.id, seq))?;
+        let row = seq.map_or(Ok(None), |seq| sight.message(view, &self.id, seq))?;
         sight.page_of(view, &self.id, Vec::from_iter(seq.zip(row)))
     }
 }
@@ -212,6 +212,13 @@ impl Query for NewsAfter {
         if sight.is_removed() {
             return Ok(News::Removed);
         }
+        if head.revisions > self.revision && sight.desk.placeholders.is_some() {
+            return Ok(News::Revisions {
+                page: Page::default(),
+                revisions: Vec::new(),
+                last: head.revisions,
+            });
+        }
         if head.revisions > self.revision {
             return self.revised(view, &sight);
         }
@@ -260,7 +267,9 @@ pub type Place = (TimeMs, ConversationId, u64);
 
 /// Returns the place of the message that the reader sees under a number.
 fn place(view: &dyn StateView, id: ConversationId, sight: &Sight, seq: Seq) -> Result<Option<Place>, Fault> {
-    Ok(query::message_time(view, &id, sight.stored(seq))?.map(|time| (time, id, seq.0)))
+    Ok(sight
+        .message_time(view, &id, sight.stored(seq))?
+        .map(|time| (time, id, seq.0)))
 }
 
 /// Asks for the place of a conversation's newest message before another place.

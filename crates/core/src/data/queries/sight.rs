@@ -2,8 +2,9 @@
 //! not count notes, so that their pages have no gaps.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
-use eunoe_types::{ConversationId, Fault, Seq, TimeMs, limits};
+use eunoe_types::{ConversationId, Fault, MessageId, Seq, TimeMs, limits};
 
 use crate::StateView;
 use crate::data::desk::row::DeskRow;
@@ -129,7 +130,72 @@ impl Sight {
         time: TimeMs,
         last: Seq,
     ) -> Result<Seq, Fault> {
-        Ok(self.shown(Seq(query::seq_at_time(view, id, time, last)?.0 - 1)))
+        Ok(self.shown(match self.desk.placeholders {
+            Some(placeholders) if placeholders.time < time => last,
+            Some(_) => Seq(0),
+            None => Seq(query::seq_at_time(view, id, time, last)?.0 - 1),
+        }))
+    }
+
+    /// Reads a message by its stored number.
+    pub(super) fn message(
+        &self,
+        view: &dyn StateView,
+        id: &ConversationId,
+        seq: Seq,
+    ) -> Result<Option<MessageRow>, Fault> {
+        match self.desk.placeholders {
+            Some(placeholders) => Ok(placeholders.message(id, seq)),
+            None => query::message(view, id, seq),
+        }
+    }
+
+    /// Reads a message's time by its stored number.
+    pub(super) fn message_time(
+        &self,
+        view: &dyn StateView,
+        id: &ConversationId,
+        seq: Seq,
+    ) -> Result<Option<TimeMs>, Fault> {
+        match self.desk.placeholders {
+            Some(placeholders) => Ok(placeholders.message(id, seq).map(|row| row.time)),
+            None => query::message_time(view, id, seq),
+        }
+    }
+
+    /// Reads the stored number of a message by its id.
+    pub(super) fn message_seq(
+        &self,
+        view: &dyn StateView,
+        id: &ConversationId,
+        message: &MessageId,
+    ) -> Result<Option<Seq>, Fault> {
+        match self.desk.placeholders {
+            Some(placeholders) => Ok(placeholders.seq_of(id, message)),
+            None => query::message_seq(view, id, message),
+        }
+    }
+
+    /// Reads the messages in a range of stored numbers, up to a total size.
+    pub(super) fn messages(
+        &self,
+        view: &dyn StateView,
+        id: &ConversationId,
+        range: RangeInclusive<Seq>,
+        backward: bool,
+        bytes_max: usize,
+    ) -> Result<Vec<(Seq, MessageRow)>, Fault> {
+        let (from, to) = range.into_inner();
+        let Some(placeholders) = self.desk.placeholders else {
+            let rows = usize::try_from(to.0 - from.0 + 1).unwrap_or(limits::PAGE_MAX);
+            return query::messages(view, id, from, to, backward, rows, bytes_max);
+        };
+        let seqs = (from.0..=to.0.min(placeholders.last.0)).map(Seq);
+        let mut messages = Vec::from_iter(seqs.filter_map(|seq| Some((seq, placeholders.message(id, seq)?))));
+        if backward {
+            messages.reverse();
+        }
+        Ok(messages)
     }
 
     /// Reads the visible messages in a range of the reader's numbers.
@@ -155,16 +221,11 @@ impl Sight {
         let to = self.stored(range.1);
         if from == to {
             // A live tail reads one message at a time, and a lookup costs much less than a scan.
-            let row = query::message(view, id, from)?;
+            let row = self.message(view, id, from)?;
             return self.page_of(view, id, Vec::from_iter(row.map(|row| (from, row))));
         }
-        let rows = usize::try_from(to.0 - from.0 + 1).unwrap_or(limits::PAGE_MAX);
         let bytes = limit.bytes.min(limits::PAGE_BYTES_MAX);
-        self.page_of(
-            view,
-            id,
-            query::messages(view, id, from, to, backward, rows, bytes)?,
-        )
+        self.page_of(view, id, self.messages(view, id, from..=to, backward, bytes)?)
     }
 
     /// Builds a page of the visible ones of these messages, under the reader's numbers.

@@ -80,7 +80,7 @@ impl Query for ThreadFrom {
         let sight = Sight::read(view, id, query.viewer)?;
         let root = self
             .root
-            .map(|root| query::message_seq(view, id, &root))
+            .map(|root| sight.message_seq(view, id, &root))
             .transpose()?;
         if root.is_some_and(|root| root.is_none_or(|seq| sight.hides(seq))) {
             return Ok(None);
@@ -144,7 +144,6 @@ impl Reading<'_> {
             };
             let low = self.sight.stored(low);
             let high = self.sight.stored(high);
-            let rows = usize::try_from(high.0 - low.0 + 1).unwrap_or(limits::PAGE_MAX);
             let bytes = limit
                 .bytes
                 .min(limits::PAGE_BYTES_MAX)
@@ -152,7 +151,7 @@ impl Reading<'_> {
                 .max(1);
             let before = (from, to);
             // Both ends are visible, so each scan advances.
-            for (seq, row) in query::messages(self.view, id, low, high, *backward, rows, bytes)? {
+            for (seq, row) in self.sight.messages(self.view, id, low..=high, *backward, bytes)? {
                 if self.sight.hides(seq) {
                     continue;
                 }
@@ -265,6 +264,9 @@ impl Reading<'_> {
         backward: bool,
         count: usize,
     ) -> Result<Vec<Seq>, Fault> {
+        if self.sight.desk.placeholders.is_some() {
+            return Ok(Vec::new());
+        }
         let conversation = self.query.id;
         let key = |child| {
             ChildEntry {
@@ -314,6 +316,9 @@ impl Query for ParentRefusal {
 
     fn run(&self, view: &dyn StateView) -> Result<Self::Answer, Fault> {
         let desk = DeskRow::read(view, &self.id)?;
+        if desk.placeholders.is_some() {
+            return Ok(Some(Rejection::KeyErased));
+        }
         let is_forbidden = |seq| !self.is_private && desk.is_note(seq);
         Ok(parent_seq(view, &self.id, self.parent, self.purpose, is_forbidden)?.err())
     }

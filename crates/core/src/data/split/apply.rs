@@ -27,9 +27,10 @@ impl SplitRow {
             (_, Operation::Split(_)) => None,
             // A purge would leave the key's ciphertext in the hidden rows.
             (SplitStage::Frozen { .. }, _)
-            | (SplitStage::Trimming(_), Operation::Purge(_) | Operation::ListedPurge(_)) => {
-                Some(Rejection::Splitting)
-            }
+            | (
+                SplitStage::Trimming(_),
+                Operation::Purge(_) | Operation::ListedPurge(_) | Operation::DeleteErased(_),
+            ) => Some(Rejection::Splitting),
             (SplitStage::Trimming(_) | SplitStage::Done, _) => None,
         }
     }

@@ -20,12 +20,12 @@ use super::generate::{commands, conversation_id, history, kid, refs};
 use crate::support::{Rows, run};
 
 /// Something that is done with queries of any type.
-trait Check {
+pub(super) trait Check {
     fn check<Q: Query<Answer: PartialEq + Debug>>(&mut self, query: Q);
 }
 
 /// Checks one query of each kind. `number` is each of their numbers.
-fn all_queries(id: ConversationId, kid: Kid, number: u64, flag: bool, it: &mut impl Check) {
+pub(super) fn all_queries(id: ConversationId, kid: Kid, number: u64, flag: bool, it: &mut impl Check) {
     let viewer = if flag { Viewer::SUBJECT } else { Viewer::TENANT };
     let seq = Seq(number);
     let time = TimeMs(number);

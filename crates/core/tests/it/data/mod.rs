@@ -3,6 +3,7 @@
 mod answers;
 mod attachments;
 mod batch;
+mod deletion;
 pub(crate) mod desk;
 pub(crate) mod generate;
 mod invariants;

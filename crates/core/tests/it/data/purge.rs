@@ -218,6 +218,7 @@ proptest! {
                 | Operation::Batch(_)
                 | Operation::BuildIndex
 | Operation::StartJournal
+| Operation::DeleteErased(_)
                 | Operation::AtVersion(..)
                 | Operation::RaiseVersion(_)
                 | Operation::Split(_)

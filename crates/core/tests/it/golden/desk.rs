@@ -198,3 +198,24 @@ fn the_journal_of_messages_matches_golden_bytes() {
     assert_golden(&golden, &rows_of(&rows));
     assert_eq!(data::encode_operation(&Operation::StartJournal), [37]);
 }
+
+#[test]
+fn the_deletion_of_an_erased_conversation_matches_golden_bytes() {
+    let keys = data::Purge {
+        first: 1,
+        keys: vec![CHAT.kid()],
+    };
+    let delete = Operation::DeleteErased(keys.clone());
+    let encoded = hex::encode(data::encode_operation(&delete));
+    assert_eq!(encoded, "0c010111111111111111111111111111111111");
+    let note = Operation::AppendWith(message(CHAT, 1, 300), NOTE);
+    let operations = [create(CHAT), note, Operation::Purge(keys), delete];
+    let mut rows = Rows::default();
+    run(&DataMachine, &mut rows, &generate::commands(&operations), 1);
+    rows.0.retain(|key, _| key[0] >= 0x9b);
+    let golden = [
+        ("9b11111111111111111111111111111111", "010000000101000001ac02"),
+        ("b4", "0101"),
+    ];
+    assert_golden(&golden, &rows_of(&rows));
+}
