@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::facts::{AppendCall, Body, Facts, ReadCall, Sighting, StoredMessage, TailCall};
 use super::{Kind, Violation};
-use crate::history::{Call, Chat, History, Operation, Reply, Seq, TailEvent, Text, Tick};
+use crate::history::{Call, Chat, Content, History, Operation, Reply, Seq, TailEvent, Text, Tick};
 
 /// The facts for every conversation. Inconsistent records are reported as violations.
 pub(super) fn by_chat<'h>(history: &'h History, found: &mut Vec<Violation>) -> BTreeMap<Chat, Facts<'h>> {
@@ -157,7 +157,8 @@ fn sightings(facts: &mut Facts<'_>) {
 struct Observation<'h> {
     seq: Seq,
     text: Option<Text>,
-    time: u64,
+    /// `None` for a placeholder, which may have the time of its erased conversation's last message.
+    time: Option<u64>,
     call: &'h Call,
     at: Tick,
 }
@@ -166,14 +167,15 @@ fn positions<'h>(facts: &mut Facts<'h>, found: &mut Vec<Violation>) {
     let acks = facts.acks().map(|(append, ack)| Observation {
         seq: ack.seq,
         text: (!facts.may_differ(&append, ack)).then_some(append.input.text),
-        time: ack.time,
+        time: Some(ack.time),
         call: append.call,
         at: append.call.answered(),
     });
     let rows = facts.sightings.iter().map(|sighting| Observation {
         seq: sighting.row.seq,
         text: sighting.row.content.text(),
-        time: sighting.row.time,
+        time: Some(sighting.row.time)
+            .filter(|_| sighting.row.content != Content::Erased || sighting.row.author.is_some()),
         call: sighting.call,
         at: sighting.seen,
     });
@@ -182,19 +184,25 @@ fn positions<'h>(facts: &mut Facts<'h>, found: &mut Vec<Violation>) {
     for observation in observations {
         let message = positions.entry(observation.seq).or_insert(StoredMessage {
             text: None,
-            time: observation.time,
+            time: None,
             first: (observation.call, observation.at),
         });
         let differs = match (message.text, observation.text) {
             (Some(known), Some(other)) => known != other,
             (None, _) | (_, None) => false,
         };
-        if differs || message.time != observation.time {
+        if differs
+            || message
+                .time
+                .zip(observation.time)
+                .is_some_and(|(known, other)| known != other)
+        {
             let what = format!("position {} of {}", observation.seq, facts.chat);
             let calls = [message.first.0, observation.call];
             found.push(Violation::new(Kind::PositionConflict, what, &calls));
         }
         message.text = message.text.or(observation.text);
+        message.time = message.time.or(observation.time);
         if observation.at < message.first.1 {
             message.first = (observation.call, observation.at);
         }

@@ -68,7 +68,7 @@ impl<'h> Body<'h> {
 /// The message at a position.
 pub(super) struct StoredMessage<'h> {
     pub(super) text: Option<Text>,
-    pub(super) time: u64,
+    pub(super) time: Option<u64>,
     /// The first call that reported it, and when.
     pub(super) first: (&'h Call, Tick),
 }

@@ -92,7 +92,13 @@ fn added_once(facts: &Facts<'_>, found: &mut Vec<Violation>) {
 }
 
 fn times_are_monotonic(facts: &Facts<'_>, found: &mut Vec<Violation>) {
-    for ((before, first), (after, second)) in facts.positions.iter().zip(facts.positions.iter().skip(1)) {
+    let timed = || {
+        facts
+            .positions
+            .iter()
+            .filter(|(_, message)| message.time.is_some())
+    };
+    for ((before, first), (after, second)) in timed().zip(timed().skip(1)) {
         if second.time < first.time {
             let what = format!(
                 "position {after} is older than position {before} of {}",
