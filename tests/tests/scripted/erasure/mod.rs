@@ -1,4 +1,5 @@
 //! What an erasure covers, and who learns of it.
 
 mod brake;
+mod placeholders;
 mod scope;
