@@ -3,33 +3,22 @@
 use std::sync::Arc;
 
 use eunoe_chat::call::caller::{Caller, Reader};
-use eunoe_chat::cipher::decrypt::{MaybeErased, MessageView, ParticipantView};
 use eunoe_chat::gate::permit::{Involvement, is_permitted};
 use eunoe_chat::gate::permitted_read::PermittedRead;
-use eunoe_chat::ledger::buffer::Visit;
-use eunoe_chat::messaging::{ConversationView, page_size};
+use eunoe_chat::ledger::capture::Reading;
+use eunoe_chat::messaging::ConversationView;
 use eunoe_chat::storage::cache::CachedConversation;
-use eunoe_chat::storage::content::PartContent;
-use eunoe_chat::storage::naming::marker_name;
 use eunoe_chat::wire::{bounded, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::data::{ConversationState, OlderMessages, ParticipantKind, Viewer};
+use eunoe_core::data::{ConversationState, Viewer};
 use eunoe_keyring::Tenant;
 use eunoe_proto::chat::ConversationState as State;
 use eunoe_proto::desk::InboxFilter;
-use eunoe_proto::record::ReadMarker;
-use eunoe_types::{ConversationId, Kid, Seq, TenantId, TimeMs, content_type, limits};
+use eunoe_types::{ConversationId, Kid, TenantId, TimeMs, limits};
 
 use super::DeskService;
 use super::details::NAME_BYTES_MAX;
-use crate::search_index::texts::texts;
-
-/// Characters of a preview.
-const PREVIEW_CHARS: usize = 200;
-/// The batches of the newest messages in which the preview and unread messages are sought.
-const BATCHES: [usize; 6] = [4, 16, 80, 300, 300, 300];
-/// The number of messages other than annotations among which they are sought.
-const SOUGHT_MAX: usize = 100;
+use super::latest::{Access, Latest};
 
 /// A conversation with its latest activity.
 pub struct InboxEntry {
@@ -37,20 +26,29 @@ pub struct InboxEntry {
     pub conversation: ConversationView,
     /// The time of its last message, or of its creation.
     pub activity: TimeMs,
-    /// Its last readable message.
-    pub preview: Option<Preview>,
-    /// The number of unread messages.
-    pub unread: u32,
+    /// Its preview and unread messages.
+    pub latest: Latest,
 }
 
-/// The start of a message.
-pub struct Preview {
-    /// Its first characters, or the name of its attachment.
-    pub text: String,
-    /// Its author.
-    pub author: ParticipantView,
-    /// Whether it is a private note.
-    pub is_private: bool,
+/// A conversation that an inbox shows, before its messages are read.
+pub(crate) struct Shown {
+    pub(crate) conversation: ConversationView,
+    pub(crate) activity: TimeMs,
+    pub(crate) access: Access,
+    /// The participant whose unread messages count.
+    pub(crate) viewer: Option<u32>,
+    /// The assignee's key, if the filter names them.
+    pub(crate) named: Option<Kid>,
+}
+
+impl Shown {
+    pub(crate) fn with(self, latest: Latest) -> InboxEntry {
+        InboxEntry {
+            conversation: self.conversation,
+            activity: self.activity,
+            latest,
+        }
+    }
 }
 
 /// One caller's inbox.
@@ -94,29 +92,6 @@ impl Inbox {
             filter,
         })
     }
-}
-
-/// Whether a message has readable content, and is neither a reaction nor an event.
-fn is_substantial(message: &MessageView) -> bool {
-    let mut readable = message
-        .parts
-        .iter()
-        .filter(|part| part.content != MaybeErased::Erased)
-        .peekable();
-    readable.peek().is_some()
-        && readable.all(|part| {
-            !matches!(&part.content, MaybeErased::Ok(PartContent::Data { content_type: name, .. })
-                if [content_type::REACTION, content_type::EVENT].contains(&name.as_str()))
-        })
-}
-
-/// Whether all that can be read of a message is white space.
-fn is_blank(message: &MessageView) -> bool {
-    message.parts.iter().all(|part| match &part.content {
-        MaybeErased::Ok(PartContent::Text(text)) => text.trim().is_empty(),
-        MaybeErased::Ok(_) => false,
-        MaybeErased::Erased => true,
-    })
 }
 
 fn matches_state(wanted: State, state: ConversationState) -> bool {
@@ -165,6 +140,22 @@ impl DeskService {
         inbox: &Inbox,
         id: &ConversationId,
     ) -> ApiResult<Option<InboxEntry>> {
+        let Some(shown) = self.shown(inbox, id, Reading::Once).await? else {
+            return Ok(None);
+        };
+        let latest = self
+            .latest(&shown.access, shown.conversation.head, shown.viewer)
+            .await?;
+        Ok(Some(shown.with(latest)))
+    }
+
+    /// Returns a conversation if an inbox shows it. Pass the barriers first.
+    pub(crate) async fn shown(
+        &self,
+        inbox: &Inbox,
+        id: &ConversationId,
+        reading: Reading,
+    ) -> ApiResult<Option<Shown>> {
         let filter = &inbox.filter;
         let rows = self.chat.rows(id).await?;
         let sight = self.chat.sight(id, Viewer::TENANT).await?;
@@ -196,7 +187,10 @@ impl DeskService {
         else {
             return Ok(None);
         };
-        if let Some((_, kid)) = assignee.filter(|_| !filter.assignee.is_empty())
+        let named = assignee
+            .filter(|_| !filter.assignee.is_empty())
+            .map(|(_, kid)| kid);
+        if let Some(kid) = named
             && !self.may_look_up(read.conversation().tenant(), kid, read.purpose())?
         {
             return Ok(None);
@@ -215,15 +209,13 @@ impl DeskService {
             .visit_conversation(&inbox.tenant_id, &inbox.caller, &read)
             .await?;
         self.ledger.note_view(visit.as_ref(), &permitted);
-        let mut entry = InboxEntry {
+        Ok(Some(Shown {
             conversation,
             activity: permitted.head.activity(),
-            preview: None,
-            unread: 0,
-        };
-        let viewer = read.viewer().member.or(assignee.map(|(number, _)| number));
-        self.add_latest(&mut entry, &read, visit.as_ref(), viewer).await?;
-        Ok(Some(entry))
+            viewer: read.viewer().member.or(assignee.map(|(number, _)| number)),
+            named,
+            access: Access { read, visit, reading },
+        }))
     }
 
     /// Whether a query may name a person. Its result would reveal the conversations of one who is restricted.
@@ -234,75 +226,5 @@ impl DeskService {
             purpose,
             Involvement::Mentioned,
         ))
-    }
-
-    /// Adds the preview, and the number of messages that a participant, or else any agent, has not read.
-    pub(crate) async fn add_latest(
-        &self,
-        entry: &mut InboxEntry,
-        read: &PermittedRead,
-        visit: Option<&Arc<Visit>>,
-        viewer: Option<u32>,
-    ) -> ApiResult<()> {
-        let id = &read.conversation().id;
-        let sight = self.chat.sight(id, read.viewer()).await?;
-        let marker = match viewer.filter(|_| sight.desk.has_records) {
-            Some(number) => {
-                self.context
-                    .records()
-                    .fetch::<ReadMarker>(&marker_name(id, number))
-                    .await?
-            }
-            None => None,
-        };
-        let marker = sight.shown(Seq(marker.map_or(0, |it| it.value.seq)));
-        let mut next = entry.conversation.head;
-        let mut is_counting = true;
-        let mut left = SOUGHT_MAX;
-        for rows in BATCHES {
-            let query = OlderMessages {
-                id: *id,
-                viewer: read.viewer(),
-                newest: next,
-                limit: page_size::limit(rows),
-            };
-            let (mut page, _) = self.context.groups.of(id).ask(query).await?;
-            next = page.messages.last().map_or(Seq(0), |(seq, _)| Seq(seq.0 - 1));
-            page.retain(left, |row| !row.is_annotation());
-            left -= page.messages.len();
-            let page = self.gate.permit_page(read, page)?;
-            let authors: Vec<u32> = page.messages.iter().map(|(_, row)| row.participant).collect();
-            for (message, author) in self.cipher.decrypt_page(id, &page)?.into_iter().zip(authors) {
-                if !is_substantial(&message) {
-                    continue;
-                }
-                let kind = message.author.kind;
-                let is_answer = viewer.map_or(kind == ParticipantKind::Agent && !message.is_private, |own| {
-                    own == author
-                });
-                is_counting &= !is_answer && message.seq > marker;
-                entry.unread +=
-                    u32::from(is_counting && (viewer.is_some() || kind == ParticipantKind::Visitor));
-                if entry.preview.is_some() || is_blank(&message) {
-                    continue;
-                }
-                self.ledger
-                    .note_message(visit, read.conversation(), &page, message.seq)?;
-                entry.preview = Some(Preview {
-                    text: texts(&message)
-                        .find(|text| !text.trim().is_empty())
-                        .unwrap_or_default()
-                        .chars()
-                        .take(PREVIEW_CHARS)
-                        .collect(),
-                    author: message.author.clone(),
-                    is_private: message.is_private,
-                });
-            }
-            if next == Seq(0) || left == 0 || (!is_counting && entry.preview.is_some()) {
-                break;
-            }
-        }
-        Ok(())
     }
 }

@@ -9,7 +9,7 @@ use eunoe_cluster::groups::QueryError;
 use eunoe_core::control::{self, KeyState};
 use eunoe_core::data::{ChangesAfter, ConversationIdsOf};
 use eunoe_crypto::KeyKind;
-use eunoe_types::{ConversationId, Kid};
+use eunoe_types::{ConversationId, Kid, limits};
 use futures::future::try_join_all;
 
 use super::position::{JournalPlace, Position};
@@ -48,6 +48,8 @@ pub(crate) struct Feed {
     pub(crate) position: Position,
     /// For each remote group, a change of any tenant up to which all of this one are read.
     drained: Vec<u64>,
+    /// About how many conversations one read of the data groups finds.
+    batch: usize,
 }
 
 impl Feed {
@@ -56,20 +58,28 @@ impl Feed {
             tenant,
             drained: position.changes.clone(),
             position,
+            batch: BATCH,
         }
     }
 
-    /// Advances through the data groups' changes. With `is_thorough`, it asks every group.
+    pub(crate) fn with_batch(self, batch: usize) -> Self {
+        Self { batch, ..self }
+    }
+
+    /// Advances through the data groups' changes, and returns whether it has reached their end. With `is_thorough`, it
+    /// asks every group.
     pub(crate) async fn read_data(
         &mut self,
         desk: &DeskService,
         is_thorough: bool,
         found: &mut Found,
-    ) -> ApiResult<()> {
-        while let Err(error) = self.try_read_data(desk, is_thorough, found).await {
-            error.is_split().then_some(()).ok_or(error)?;
+    ) -> ApiResult<bool> {
+        loop {
+            match self.try_read_data(desk, is_thorough, found).await {
+                Err(error) if error.is_split() => {}
+                result => return Ok(result?),
+            }
         }
-        Ok(())
     }
 
     async fn try_read_data(
@@ -77,11 +87,12 @@ impl Feed {
         desk: &DeskService,
         is_thorough: bool,
         found: &mut Found,
-    ) -> Result<(), QueryError> {
+    ) -> Result<bool, QueryError> {
         let groups = index::by_id(&desk.context.groups, &mut self.position.changes);
         // A new group has been read up to its position.
         self.drained.extend(&self.position.changes[self.drained.len()..]);
-        let rows = BATCH.div_ceil(groups.len());
+        let rows = self.batch.div_ceil(groups.len()).min(limits::PAGE_MAX);
+        let mut is_at_end = true;
         for ((group, after), drained) in groups
             .into_iter()
             .zip(&mut self.position.changes)
@@ -100,24 +111,26 @@ impl Feed {
                 .await?;
             if changes.len() < rows {
                 *drained = last.unwrap_or_default();
+            } else {
+                is_at_end = false;
             }
             for (number, id) in changes {
                 *after = number;
                 found.insert(id, Source::Data(number));
             }
         }
-        Ok(())
+        Ok(is_at_end)
     }
 
-    /// Advances through the journal, until it has found a batch of conversations or has reached the end.
+    /// Advances through the journal, until it has found a batch of conversations. Returns whether it has reached the end.
     pub(crate) async fn read_journal(
         &mut self,
         desk: &DeskService,
         wanted: Journalled,
         found: &mut Found,
-    ) -> ApiResult<()> {
+    ) -> ApiResult<bool> {
         let Some(place) = &mut self.position.journal else {
-            return Ok(());
+            return Ok(true);
         };
         let control = desk.context.groups.control();
         let enough = found.len() + BATCH;
@@ -125,7 +138,9 @@ impl Feed {
             if place.unfinished.is_none() {
                 let next = control
                     .with_view(|view| control::visibility_changes(view, &self.tenant, place.entry, 1))??;
-                let Some(entry) = next.first() else { break };
+                let Some(entry) = next.first() else {
+                    return Ok(true);
+                };
                 place.entry = *entry;
             }
             let source = Source::Journal(place.entry.index);
@@ -133,7 +148,7 @@ impl Feed {
             found.extend(ids.into_iter().map(|id| (id, source)));
             tokio::task::coop::consume_budget().await;
         }
-        Ok(())
+        Ok(false)
     }
 }
 

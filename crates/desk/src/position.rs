@@ -36,6 +36,13 @@ pub(crate) struct JournalPlace {
     pub(crate) unfinished: Option<ConversationId>,
 }
 
+impl JournalPlace {
+    /// Later places have greater values.
+    fn order(self) -> impl Ord {
+        (self.entry, self.unfinished.is_none(), self.unfinished)
+    }
+}
+
 pub(crate) fn invalid() -> ApiError {
     ApiError::invalid("position", "must be a position of this inbox")
 }
@@ -111,6 +118,35 @@ impl Position {
                 unknown => return Err(DecodeError::UnknownTag(unknown)),
             },
         })
+    }
+
+    /// Whether it has seen everything that another one has. Positions from before and after a split do not compare.
+    pub(crate) fn covers(&self, other: &Self) -> bool {
+        self.incarnation == other.incarnation
+            && self.erasures >= other.erasures
+            && self.rule_change >= other.rule_change
+            && self.journal.map(JournalPlace::order) >= other.journal.map(JournalPlace::order)
+            && self.changes.len() == other.changes.len()
+            && self
+                .changes
+                .iter()
+                .zip(&other.changes)
+                .all(|(own, other)| own >= other)
+    }
+
+    /// Adds what another position of the same incarnation has seen. That one may know of more groups.
+    pub(crate) fn advance_to(&mut self, other: &Self) {
+        self.erasures = self.erasures.max(other.erasures);
+        self.rule_change = self.rule_change.max(other.rule_change);
+        self.advance_in_journal(other.journal);
+        for (own, other) in self.changes.iter_mut().zip(&other.changes) {
+            *own = *other.max(own);
+        }
+        self.changes.extend(other.changes.iter().skip(self.changes.len()));
+    }
+
+    pub(crate) fn advance_in_journal(&mut self, place: Option<JournalPlace>) {
+        self.journal = self.journal.into_iter().chain(place).max_by_key(|it| it.order());
     }
 
     /// Extends a caller's position to the groups that were split off since, and checks that it is no later than `now`.

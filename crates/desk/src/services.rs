@@ -8,12 +8,15 @@ use eunoe_cluster::config::Limits;
 use eunoe_cluster::context::NodeContext;
 
 use crate::search_index::{Indexer, build};
+use crate::watch::InboxWatches;
 use crate::{DeskService, index};
 
 /// The services of a support desk.
 pub struct DeskServices {
     /// Inbox, assignment, labels, read markers and search.
     pub desk: Arc<DeskService>,
+    /// The streams of inboxes.
+    pub watches: Arc<InboxWatches>,
     /// The search index.
     pub indexer: Arc<Indexer>,
 }
@@ -39,7 +42,12 @@ impl DeskServices {
             polls: Default::default(),
             suspended: Default::default(),
         });
-        Self { desk, indexer }
+        let watches = Arc::new(InboxWatches::new(Arc::clone(&desk)));
+        Self {
+            desk,
+            watches,
+            indexer,
+        }
     }
 
     /// Starts the background tasks. They do not keep the services alive.

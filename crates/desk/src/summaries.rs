@@ -1,6 +1,7 @@
 //! Lists a person's conversations as they see them, each with its preview and its unread messages.
 
 use eunoe_chat::call::caller::{Caller, Reader};
+use eunoe_chat::ledger::capture::Reading;
 use eunoe_chat::messaging::activity;
 use eunoe_chat::messaging::page_size::RESPONSE_BYTES_MAX;
 use eunoe_chat::storage::encrypted::EncryptedView;
@@ -14,6 +15,7 @@ use eunoe_types::{ConversationId, TenantId, TimeMs, limits};
 use super::DeskService;
 use super::entry::InboxEntry;
 use super::inbox::PAGE_MAX;
+use super::latest::Access;
 
 /// Whether a conversation is about its reader.
 fn is_own(view: &EncryptedView, reader: Viewer) -> bool {
@@ -79,14 +81,16 @@ impl DeskService {
         }
         let visit = self.ledger.visit_conversation(tenant.id(), caller, &read).await?;
         self.ledger.note_view(visit.as_ref(), &permitted);
-        let mut entry = InboxEntry {
-            conversation: self.chat.decrypt_view(&permitted, read.viewer()).await?,
-            activity,
-            preview: None,
-            unread: 0,
-        };
-        self.add_latest(&mut entry, &read, visit.as_ref(), read.viewer().member)
+        let conversation = self.chat.decrypt_view(&permitted, read.viewer()).await?;
+        let viewer = read.viewer().member;
+        let reading = Reading::Once;
+        let latest = self
+            .latest(&Access { read, visit, reading }, conversation.head, viewer)
             .await?;
-        Ok(Some(entry))
+        Ok(Some(InboxEntry {
+            conversation,
+            activity,
+            latest,
+        }))
     }
 }

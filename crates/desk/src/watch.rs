@@ -1,53 +1,57 @@
 //! Streams the changes of an inbox. Each response is built when the caller polls for it, so no decrypted entry
 //! waits in a buffer while an erasure overtakes it.
 
-use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
 use eunoe_chat::call::caller::{Caller, Reader};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::control;
-use eunoe_core::data::{ConversationIdsOf, HeadOf, HeadRow, ParticipantKind};
-use eunoe_crypto::KeyKind;
+use eunoe_core::data::{HeadOf, HeadRow};
 use eunoe_proto::desk::{Head, InboxFilter, WatchInboxRequest};
-use eunoe_types::{ConversationId, ErrorCode, Fault, Incarnation, TenantId};
+use eunoe_types::{ConversationId, ErrorCode, Incarnation, Kid, TenantId};
 use futures::stream::{self, BoxStream, StreamExt as _};
-use tokio::time::Instant;
+use tokio::sync::OnceCell;
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::DeskService;
-use super::entry::{Inbox, InboxEntry};
-use super::feed::{BATCH, Feed, Found, HEARTBEAT, INTERVAL, Journalled};
+use super::entry::Inbox;
+use super::feed::{BATCH, HEARTBEAT, INTERVAL};
+use super::follower::{Followers, Following, Next};
 use super::position::Position;
+use super::report::{InboxChanges, Reporter};
+use super::rounds::{Change, Round, Rounds};
 
-/// Maximum conversations that a stream remembers as dropped.
-const DROPPED_MAX: usize = 4_096;
+/// The most conversations that one response looks at. Fewer if it has [`BATCH`] whole entries.
+const EXAMINED_MAX: usize = 128;
 
-/// The changes since the previous response.
-#[derive(Default)]
-pub struct InboxChanges {
-    /// The conversations that changed and match the filter.
-    pub entries: Vec<InboxEntry>,
-    /// With `heads_only`, instead of those: each one's last message.
-    pub heads: Vec<Head>,
-    /// Those that changed and do not.
-    pub removed: Vec<ConversationId>,
-    /// Those that were erased.
-    pub erased: Vec<ConversationId>,
-    /// Whether other entries may be outdated too.
-    pub reload: bool,
-    /// Where to resume.
-    pub position: String,
+/// Opens the streams of inboxes.
+pub struct InboxWatches {
+    desk: Arc<DeskService>,
+    followers: Arc<Followers>,
 }
 
 struct Watch {
     desk: Arc<DeskService>,
+    followers: Arc<Followers>,
     inbox: Inbox,
-    is_heads_only: bool,
-    feed: Feed,
+    /// `None` with `heads_only`.
+    reporter: Option<Reporter>,
+    /// Reads the rounds that no follower has.
+    own: Rounds,
+    following: Option<Following>,
+    /// The end of the last round that was reported completely.
+    reported: Position,
+    unfinished: Option<Progress>,
     /// When the next response is due even without changes.
     due: Instant,
-    /// The conversations that were reported to an agent as removed. Repeating that would reveal their activity.
-    dropped: HashSet<ConversationId>,
+}
+
+/// A round that is being reported. It may take several responses.
+struct Progress {
+    round: Arc<Round>,
+    /// The index of its next change.
+    next: usize,
+    /// Whether it ends with a response even without changes.
+    is_heartbeat: bool,
 }
 
 /// The id of a change is the sequence number alone where that suffices, as in the webhooks of earlier releases.
@@ -84,38 +88,52 @@ fn check_heads_only(inbox: &Inbox) -> ApiResult<()> {
     }
 }
 
-impl DeskService {
+impl InboxWatches {
+    pub(crate) fn new(desk: Arc<DeskService>) -> Self {
+        Self {
+            desk,
+            followers: Arc::default(),
+        }
+    }
+
     /// Follows an inbox.
     pub async fn watch_inbox(
-        self: &Arc<Self>,
+        &self,
         tenant_id: &TenantId,
         caller: &Caller,
         request: WatchInboxRequest,
     ) -> ApiResult<BoxStream<'static, ApiResult<InboxChanges>>> {
+        let desk = &self.desk;
         let inbox = Inbox::new(tenant_id, caller, request.filter)?;
         if request.heads_only {
             check_heads_only(&inbox)?;
         }
-        let permit = self.tails.acquire(tenant_id, &inbox.reader)?;
-        self.context.known_tenant(tenant_id).await?;
-        let changes = self.indexed().await?;
-        let tenant = self.desk_tenant(tenant_id, &inbox.filter.purpose).await?;
-        let mut position = self.watch_position(tenant, changes)?;
+        let permit = desk.tails.acquire(tenant_id, &inbox.reader)?;
+        desk.context.known_tenant(tenant_id).await?;
+        let changes = desk.indexed().await?;
+        let tenant = desk.desk_tenant(tenant_id, &inbox.filter.purpose).await?;
+        let mut position = desk.watch_position(tenant, changes)?;
         if !request.position.is_empty() {
             let given = Position::decode(&request.position)?;
-            self.context
-                .check_incarnation(given.incarnation, self.context.groups.last_recovery())?;
-            position = given.resumed(position, &self.context.groups)?;
+            desk.context
+                .check_incarnation(given.incarnation, desk.context.groups.last_recovery())?;
+            position = given.resumed(position, &desk.context.groups)?;
         } else if request.heads_only && request.from_beginning {
             position.changes.fill(0);
         }
         let watch = Watch {
-            desk: Arc::clone(self),
+            desk: Arc::clone(desk),
+            followers: Arc::clone(&self.followers),
             inbox,
-            is_heads_only: request.heads_only,
-            feed: Feed::new(tenant, position),
+            reporter: (!request.heads_only).then(|| Reporter::new(request.updates)),
+            own: match request.heads_only {
+                true => Rounds::of_heads(tenant, position.clone()),
+                false => Rounds::of_entries(tenant, position.clone()),
+            },
+            following: None,
+            reported: position,
+            unfinished: None,
             due: Instant::now(),
-            dropped: HashSet::new(),
         };
         let responses = stream::try_unfold((watch, permit), |(mut watch, permit)| async move {
             let stopping = watch.desk.context.stopping.clone();
@@ -129,158 +147,168 @@ impl DeskService {
 impl Watch {
     async fn next(&mut self) -> ApiResult<InboxChanges> {
         loop {
-            let is_due = Instant::now() >= self.due;
-            let mut changes = InboxChanges::default();
-            if is_due {
-                // A node that is cut off fails here, so that the caller resumes elsewhere.
-                self.desk.context.barrier_of_all().await?;
-            }
-            let mut found = Found::new();
-            self.feed.read_data(&self.desk, is_due, &mut found).await?;
-            let mut ids = BTreeSet::from_iter(self.affected(&mut changes).await?);
-            // An inbox reloads instead of following a person's conversations.
-            let wanted = if self.is_heads_only {
-                Journalled::All
-            } else {
-                Journalled::Reinstated
+            let mut progress = match self.unfinished.take() {
+                Some(progress) => {
+                    tokio::task::yield_now().await;
+                    progress
+                }
+                None => self.next_round().await?,
             };
-            self.feed.read_journal(&self.desk, wanted, &mut found).await?;
-            ids.extend(found.into_keys());
-            if !is_due && ids.is_empty() && !changes.reload {
-                tokio::time::sleep(INTERVAL).await;
-                continue;
+            let mut changes = self.report(&mut progress).await?;
+            let is_finished = progress.next == progress.round.changes.len();
+            let is_due = is_finished && progress.is_heartbeat;
+            match is_finished {
+                true => self.reported.clone_from(&self.own.feed.position),
+                false => self.unfinished = Some(progress),
             }
-            self.desk.context.keys.barrier().await?;
-            self.desk
-                .desk_tenant(&self.inbox.tenant_id, &self.inbox.filter.purpose)
-                .await?;
-            let erasures = self.desk.watch_position(self.feed.tenant, Vec::new())?.erasures;
-            for id in ids {
-                self.classify(id, &mut changes).await?;
-            }
-            // A replica may take seconds to answer, in which an erasure can overtake the entries before.
-            if self.desk.context.groups.may_be_remote()
-                && self.desk.watch_position(self.feed.tenant, Vec::new())?.erasures != erasures
-            {
-                changes.reload |= !std::mem::take(&mut changes.entries).is_empty();
-            }
-            changes.reload &= !self.is_heads_only;
-            let has_news = changes.reload
-                || !changes.heads.is_empty()
-                || !(changes.entries.is_empty() && changes.removed.is_empty() && changes.erased.is_empty());
-            if has_news || is_due {
-                changes.position = self.feed.position.encode();
+            if changes.has_news() || is_due {
+                changes.position = self.reported.encode();
                 self.due = Instant::now() + HEARTBEAT;
                 return Ok(changes);
             }
         }
     }
 
-    /// Advances through the erasures and changes of status, and returns the conversations that they affect. If
-    /// those are not all known, it asks for a reload.
-    async fn affected(&mut self, changes: &mut InboxChanges) -> ApiResult<Vec<ConversationId>> {
-        let groups = &self.desk.context.groups;
-        let tenant = self.feed.tenant;
-        let position = &mut self.feed.position;
-        self.desk
-            .context
-            .check_incarnation(position.incarnation, groups.last_recovery())?;
-        let mut now = self.desk.watch_position(tenant, position.changes.clone())?;
-        now.journal = position.journal.or(now.journal);
-        let old = std::mem::replace(position, now.clone());
-        // The journal has all of that, from the position's first place in it.
-        if now == old || (self.is_heads_only && old.journal.is_some()) {
-            return Ok(Vec::new());
-        }
-        let new = usize::try_from(now.erasures - old.erasures).unwrap_or(usize::MAX);
-        let (erasures, owners) = groups.control().with_view(|view| {
-            let erasures = control::erasures_of(view, &tenant, Some(now.erasures), new.min(BATCH))?;
-            Ok::<_, Fault>((erasures, control::rule_changes(view, old.rule_change)?))
-        })??;
-        changes.reload = new > BATCH || owners.is_none();
-        let mut ids = Vec::new();
-        let mut people = BTreeSet::new();
-        for (_, row) in erasures.into_iter().take(new) {
-            match row.kind == KeyKind::Conv.tag() {
-                true => ids.push(ConversationId(row.target.0)),
-                false => changes.reload = true,
-            }
-            people.extend((row.kind == KeyKind::Subject.tag()).then_some(row.target));
-        }
-        for owner in owners.unwrap_or_default() {
-            changes.reload |= owner == tenant;
-            people.extend(
-                groups
-                    .key_state(&owner)?
-                    .filter(|key| key.parent == Some(tenant))
-                    .map(|_| owner),
-            );
-        }
-        changes.reload |= people.len() > BATCH;
-        let of_person = |kid| ConversationIdsOf {
-            kid,
-            after: None,
-            rows: BATCH + 1,
-        };
-        let queries = Vec::from_iter(people.into_iter().take(BATCH).map(of_person));
-        for group in groups.data() {
-            match group.ask_all(&queries).await {
-                Err(error) if error.is_split() => changes.reload = true,
-                found => ids.extend(found?.into_iter().flatten()),
+    /// Waits for a round that has changes or is due, and moves the own position to its end.
+    async fn next_round(&mut self) -> ApiResult<Progress> {
+        loop {
+            let is_heartbeat = Instant::now() >= self.due;
+            let position = &mut self.own.feed.position;
+            let following = self.following.as_mut().filter(|_| !is_heartbeat);
+            let round = match following.map(|following| (following.next(position), following)) {
+                Some((Next::Round(round), _)) => {
+                    position.advance_to(&round.to);
+                    round
+                }
+                Some((Next::Nothing, following)) => {
+                    let _changed_or_due = timeout_at(self.due, following.changed()).await;
+                    continue;
+                }
+                Some((Next::Unknown, _)) | None => {
+                    let round = self.read_own_round(is_heartbeat).await?;
+                    if round.is_empty() && !is_heartbeat {
+                        sleep(INTERVAL).await;
+                    }
+                    Arc::new(round)
+                }
+            };
+            if !round.is_empty() || is_heartbeat {
+                return Ok(Progress {
+                    round,
+                    next: 0,
+                    is_heartbeat,
+                });
             }
         }
-        changes.reload |= ids.len() > BATCH;
-        ids.truncate(BATCH);
-        Ok(ids)
     }
 
-    async fn classify(&mut self, id: ConversationId, changes: &mut InboxChanges) -> ApiResult<()> {
-        let desk = &self.desk;
-        if !self.is_heads_only && desk.conversations.cached(&id).await?.is_none() {
-            // It is already purged, so its participants are no longer known.
-            changes.reload = true;
-            return Ok(());
+    /// Also joins the tenant's follower, once this watch has caught up.
+    async fn read_own_round(&mut self, is_heartbeat: bool) -> ApiResult<Round> {
+        if is_heartbeat {
+            // A node that is cut off fails here, so that the caller resumes elsewhere.
+            self.desk.context.barrier_of_all().await?;
         }
-        if self.is_heads_only {
-            let tenant = desk.context.known_tenant(&self.inbox.tenant_id).await?;
-            let purpose = &self.inbox.filter.purpose;
-            if desk
-                .admitted(&tenant, &Reader::Tenant, &id, purpose)
-                .await?
-                .is_some()
-            {
-                let head = desk.context.groups.of(&id).ask(HeadOf(id)).await?;
-                let incarnation = desk.context.incarnation(desk.context.groups.recovery_of(&id))?;
-                changes
-                    .heads
-                    .extend(head.map(|row| self::head(id, &row, incarnation)));
-            } else if desk.context.keys.key(id.kid())?.is_none() {
-                changes.erased.push(id);
-            }
-            return Ok(());
+        self.following.take_if(|it| it.has_failed());
+        let followed = self.following.as_ref().and_then(Following::journal_place);
+        let round = self.own.next(&self.desk, is_heartbeat).await?;
+        if round.is_at_end && self.reporter.is_some() {
+            let feed = &mut self.own.feed;
+            // The journal has no entry in between, although the places may differ.
+            feed.position.advance_in_journal(followed);
+            self.following
+                .get_or_insert_with(|| self.followers.join(&self.desk, feed.tenant, &feed.position));
         }
-        // An agent learns only of conversations in which they took part as staff.
-        if let Reader::Participant(name) | Reader::Visitor(name) = &self.inbox.reader {
-            let tenant = desk.context.known_tenant(&self.inbox.tenant_id).await?;
-            let own = desk.gate.participant(&tenant, name, &id).await?;
-            if own.is_none_or(|own| own.row.kind == ParticipantKind::Visitor) {
-                return Ok(());
-            }
-        }
-        match desk.inbox_entry(&self.inbox, &id).await? {
-            Some(entry) => {
-                self.dropped.remove(&id);
-                changes.entries.push(entry);
-            }
-            None if desk.context.keys.key(id.kid())?.is_none() => changes.erased.push(id),
-            None if self.dropped.contains(&id) => {}
-            None => {
-                if self.inbox.reader != Reader::Tenant && self.dropped.len() < DROPPED_MAX {
-                    self.dropped.insert(id);
-                }
-                changes.removed.push(id);
-            }
-        }
-        Ok(())
+        Ok(round)
     }
+
+    /// Builds a response from the next changes of a round.
+    async fn report(&mut self, progress: &mut Progress) -> ApiResult<InboxChanges> {
+        let desk = &*self.desk;
+        let inbox = &self.inbox;
+        let round = &*progress.round;
+        desk.context.keys.barrier().await?;
+        desk.desk_tenant(&inbox.tenant_id, &inbox.filter.purpose).await?;
+        let mut changes = InboxChanges::default();
+        let Some(reporter) = &mut self.reporter else {
+            for change in &round.changes {
+                report_head(desk, inbox, change.id, &mut changes).await?;
+            }
+            progress.next = round.changes.len();
+            return Ok(changes);
+        };
+        changes.reload = round.reload && progress.next == 0;
+        if changes.reload {
+            reporter.forget_all();
+        }
+        let tenant = self.own.feed.tenant;
+        let erasures = remote_erasures(desk, tenant)?;
+        let staff = reporter.required_staff(desk, inbox).await?;
+        let shared = round.newest.upgrade();
+        let mut examined = 0;
+        while let Some(change) = round.changes.get(progress.next)
+            && examined < EXAMINED_MAX
+            && changes.entries.len() < BATCH
+        {
+            if may_concern(change, staff.as_deref()) && !was_reported(desk, &self.reported, change) {
+                let own = OnceCell::new();
+                let newest = shared.as_ref().map_or(&own, |all| &all[progress.next]);
+                reporter.report(desk, inbox, change, newest, &mut changes).await?;
+                examined += 1;
+            }
+            progress.next += 1;
+        }
+        if remote_erasures(desk, tenant)? != erasures {
+            changes.reload |= !std::mem::take(&mut changes.entries).is_empty();
+            changes.reload |= !std::mem::take(&mut changes.updates).is_empty();
+        }
+        if changes.reload {
+            reporter.forget_all();
+        }
+        Ok(changes)
+    }
+}
+
+/// Returns the number of a tenant's erasures if this node may ask others. A replica may take seconds to answer, in which
+/// an erasure can overtake the entries before.
+fn remote_erasures(desk: &DeskService, tenant: Kid) -> ApiResult<Option<u64>> {
+    if !desk.context.groups.may_be_remote() {
+        return Ok(None);
+    }
+    Ok(Some(desk.watch_position(tenant, Vec::new())?.erasures))
+}
+
+fn may_concern(change: &Change, required_staff: Option<&[Kid]>) -> bool {
+    let both = change.route.zip(required_staff);
+    both.is_none_or(|(route, keys)| keys.iter().any(|kid| route.staff.may_contain(kid)))
+}
+
+/// A follower's round may start before a watch's position.
+fn was_reported(desk: &DeskService, position: &Position, change: &Change) -> bool {
+    let group = desk.context.groups.shards().group_of(change.id.shard());
+    let last = position.changes.get(group.0 as usize - 1);
+    change
+        .number
+        .zip(last)
+        .is_some_and(|(number, last)| number <= *last)
+}
+
+async fn report_head(
+    desk: &DeskService,
+    inbox: &Inbox,
+    id: ConversationId,
+    changes: &mut InboxChanges,
+) -> ApiResult<()> {
+    let tenant = desk.context.known_tenant(&inbox.tenant_id).await?;
+    if desk
+        .admitted(&tenant, &Reader::Tenant, &id, &inbox.filter.purpose)
+        .await?
+        .is_some()
+    {
+        let row = desk.context.groups.of(&id).ask(HeadOf(id)).await?;
+        let incarnation = desk.context.incarnation(desk.context.groups.recovery_of(&id))?;
+        changes.heads.extend(row.map(|row| head(id, &row, incarnation)));
+    } else if desk.context.keys.key(id.kid())?.is_none() {
+        changes.erased.push(id);
+    }
+    Ok(())
 }

@@ -16,6 +16,7 @@ use eunoe_cluster::context::NodeContext;
 use eunoe_desk::DeskService;
 use eunoe_desk::search_index::Indexer;
 use eunoe_desk::services::DeskServices;
+use eunoe_desk::watch::InboxWatches;
 use eunoe_rights::accountability::AccountabilityService;
 use eunoe_rights::cases::CaseService;
 use eunoe_rights::erasure::ErasureService;
@@ -43,6 +44,8 @@ pub struct Services {
     pub rights: Arc<RightsService>,
     /// The support desk.
     pub desk: Arc<DeskService>,
+    /// The streams of its inboxes.
+    pub watches: Arc<InboxWatches>,
     /// Erasures.
     pub erasure: Arc<ErasureService>,
     /// Finding a person, and acting on their request.
@@ -74,6 +77,7 @@ impl Services {
             cases: rights.cases,
             rights: rights.rights,
             desk: desk.desk,
+            watches: desk.watches,
             erasure: rights.erasure,
             requests: rights.requests,
             accountability: rights.accountability,

@@ -47,7 +47,7 @@ impl RightsServices {
             usage: _,
             chat,
         } = handles;
-        let DeskServices { desk, indexer } = desk;
+        let DeskServices { desk, indexer, .. } = desk;
         let notifier = connect!(Notifier[context, gate, conversations]);
         let cascade = connect!(ErasureCascade[context]);
         let policies = connect!(PolicyService[context, gate, retention]);

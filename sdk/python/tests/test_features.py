@@ -107,6 +107,16 @@ def test_the_desk_follows_a_conversation(client, chat):
     assert client.reopen_conversation(chat, purpose="support").state == types.ConversationState.CONVERSATION_STATE_OPEN
 
 
+def test_a_watch_sends_updates_of_the_entries_that_it_has_sent(client, chat):
+    with client.watch_inbox(types.InboxFilter(purpose="support"), updates=True) as watch:
+        # A new index sends whole entries for about a second.
+        for unread in range(1, 100):
+            client.append(chat, VISITOR, f"Message {unread}", purpose="support")
+            if updates := next(watch).updates:
+                break
+    assert [(it.conversation_id, it.preview, it.unread) for it in updates] == [(chat, f"Message {unread}", unread)]
+
+
 def test_consent_and_restriction_bind_the_cluster(cluster, context, client):
     cluster.run("policy", "apply", SAMPLE_POLICY, "--tenant", context.tenant, "--role", "dpo")
     notice = client.get_notice("chat").notice

@@ -2,6 +2,7 @@
 
 pub mod decrypt;
 pub(crate) mod encrypt;
+pub mod shared;
 
 use std::cell::RefCell;
 use std::sync::Arc;

@@ -13,6 +13,15 @@ use crate::gate::permitted_read::PermittedRead;
 use crate::storage::cache::CachedConversation;
 use crate::storage::encrypted::{EncryptedPage, EncryptedView, SectionKind};
 
+/// Whether more reads of the same data are likely to follow.
+#[derive(Clone, Copy)]
+pub enum Reading {
+    /// A call returns it.
+    Once,
+    /// A stream delivers it, so its entry is stored once an hour (ADR 0031).
+    Subscribed,
+}
+
 pub(super) fn unavailable() -> ApiError {
     let message = "the access ledger cannot be written, so nothing is served; try again";
     ApiError::unavailable("LEDGER_UNAVAILABLE", message)
@@ -152,6 +161,7 @@ impl AccessLedger {
         cached: &CachedConversation,
         page: &EncryptedPage,
         seq: Seq,
+        reading: Reading,
     ) -> ApiResult<()> {
         let mut keys = Vec::new();
         for (_, row) in page
@@ -173,7 +183,10 @@ impl AccessLedger {
                     .map(|it| it.kid),
             );
         }
-        self.note_content(visit, cached, keys.into_iter())
+        match reading {
+            Reading::Once => self.note_content(visit, cached, keys.into_iter()),
+            Reading::Subscribed => self.note_delivered(visit, cached, keys.into_iter()),
+        }
     }
 
     /// Like [`note_page`](Self::note_page), for a batch of a subscription.
@@ -183,9 +196,18 @@ impl AccessLedger {
         cached: &CachedConversation,
         page: &EncryptedPage,
     ) -> ApiResult<()> {
+        self.note_delivered(visit, cached, served_keys(page))
+    }
+
+    fn note_delivered(
+        &self,
+        visit: Option<&Arc<Visit>>,
+        cached: &CachedConversation,
+        keys: impl Iterator<Item = Kid>,
+    ) -> ApiResult<()> {
         let Some(visit) = visit else { return Ok(()) };
         let now = self.now();
-        for owner in self.owners(cached, served_keys(page))? {
+        for owner in self.owners(cached, keys)? {
             let visit = Arc::clone(visit);
             let hour = now.0 / HOUR_MS;
             self.buffer

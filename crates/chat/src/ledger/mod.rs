@@ -1,7 +1,7 @@
 //! The access ledger: who read or changed whose data (docs/design/accountability.md#access-ledger).
 
 pub mod buffer;
-mod capture;
+pub mod capture;
 mod changes;
 pub mod entry;
 pub mod flush;

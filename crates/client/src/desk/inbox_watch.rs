@@ -30,6 +30,7 @@ impl Client {
                 position: position.into(),
                 heads_only: false,
                 from_beginning: false,
+                updates: false,
             },
             is_opening: true,
             ended: false,
@@ -54,6 +55,14 @@ impl InboxWatch {
     #[must_use]
     pub fn including_existing(mut self) -> Self {
         self.request.from_beginning = true;
+        self
+    }
+
+    /// Asks for brief `updates` of the entries that this watch has sent, where a conversation only got messages. That
+    /// costs the node much less.
+    #[must_use]
+    pub fn with_updates(mut self) -> Self {
+        self.request.updates = true;
         self
     }
 
@@ -115,6 +124,7 @@ impl InboxWatch {
     /// Returns whether a response has no changes.
     pub fn is_idle(response: &WatchInboxResponse) -> bool {
         response.entries.is_empty()
+            && response.updates.is_empty()
             && response.heads.is_empty()
             && response.removed_ids.is_empty()
             && response.erased_ids.is_empty()

@@ -7,8 +7,10 @@ use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::env;
 use eunoe_cluster::health::Faults;
 use eunoe_desk::entry::InboxEntry;
+use eunoe_desk::latest::InboxUpdate;
+use eunoe_desk::report::InboxChanges;
 use eunoe_desk::search::Hit;
-use eunoe_desk::watch::InboxChanges;
+use eunoe_desk::watch::InboxWatches;
 use eunoe_desk::{DeskService, changes};
 use eunoe_proto::desk as proto;
 use eunoe_proto::desk::desk_service_server;
@@ -23,15 +25,22 @@ use crate::tls::ClientIdentity;
 /// The desk service of one node.
 pub struct Desk {
     service: Arc<DeskService>,
+    watches: Arc<InboxWatches>,
     chat: Arc<ChatService>,
     faults: Faults,
 }
 
 impl Desk {
     /// Serves `service` over gRPC.
-    pub fn new(service: Arc<DeskService>, chat: Arc<ChatService>, faults: Faults) -> Self {
+    pub fn new(
+        service: Arc<DeskService>,
+        watches: Arc<InboxWatches>,
+        chat: Arc<ChatService>,
+        faults: Faults,
+    ) -> Self {
         Self {
             service,
+            watches,
             chat,
             faults,
         }
@@ -97,7 +106,7 @@ impl Desk {
         let faults = self.faults.clone();
         let has_time = request.heads_only;
         let (caller, tenant) = identify(&identity, &request.tenant)?;
-        let responses = self.service.watch_inbox(&tenant, &caller, request).await?;
+        let responses = self.watches.watch_inbox(&tenant, &caller, request).await?;
         let respond = move |item: ApiResult<InboxChanges>| {
             item.map(|it| changes(it, has_time))
                 .map_err(|error| to_status(&error, &faults))
@@ -295,10 +304,10 @@ fn entry(entry: InboxEntry) -> proto::InboxEntry {
     let mut converted = proto::InboxEntry {
         conversation: Some(convert::conversation(entry.conversation)),
         activity_time: Some(convert::timestamp(entry.activity)),
-        unread: entry.unread,
+        unread: entry.latest.unread.count(),
         ..Default::default()
     };
-    if let Some(preview) = entry.preview {
+    if let Some(preview) = entry.latest.preview {
         converted.preview = preview.text;
         converted.preview_private = preview.is_private;
         converted.preview_author = Some(convert::participant(preview.author));
@@ -306,11 +315,24 @@ fn entry(entry: InboxEntry) -> proto::InboxEntry {
     converted
 }
 
+fn inbox_update(update: InboxUpdate) -> proto::InboxUpdate {
+    proto::InboxUpdate {
+        conversation_id: update.id.to_string(),
+        head_seq: update.head.0,
+        activity_time: Some(convert::timestamp(update.activity)),
+        preview: update.preview.text,
+        preview_author: Some(convert::participant(update.preview.author)),
+        preview_private: update.preview.is_private,
+        unread: update.unread.count(),
+    }
+}
+
 fn changes(changes: InboxChanges, has_time: bool) -> proto::WatchInboxResponse {
     proto::WatchInboxResponse {
         heads: changes.heads,
         time: has_time.then(|| convert::timestamp(env::now())),
         entries: changes.entries.into_iter().map(entry).collect(),
+        updates: changes.updates.into_iter().map(inbox_update).collect(),
         removed_ids: changes.removed.iter().map(ToString::to_string).collect(),
         erased_ids: changes.erased.iter().map(ToString::to_string).collect(),
         reload: changes.reload,

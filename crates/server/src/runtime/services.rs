@@ -273,6 +273,7 @@ fn client_routes(core: &Node, node: &Services, stores: Stores<'_>) -> Result<Rou
     );
     let desk = DeskServiceServer::new(Desk::new(
         Arc::clone(&node.desk),
+        Arc::clone(&node.watches),
         Arc::clone(&node.chat),
         shared.faults.clone(),
     ))

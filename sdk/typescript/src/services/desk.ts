@@ -40,9 +40,10 @@ function inboxCursor(request: pb.WatchInboxRequest): Cursor<pb.WatchInboxRequest
       isOpening = true;
       return request;
     },
-    accept({ entries, removedIds, erasedIds, reload, position }) {
+    accept({ entries, updates, removedIds, erasedIds, reload, position }) {
       if (position !== "") request.position = position;
-      const isGreeting = isOpening && !reload && entries.length + removedIds.length + erasedIds.length === 0;
+      const changes = entries.length + updates.length + removedIds.length + erasedIds.length;
+      const isGreeting = isOpening && !reload && changes === 0;
       isOpening = false;
       // If the empty first response were progress, a stream that always fails after it would never end.
       return isGreeting ? "ignore" : "deliver";

@@ -1,8 +1,9 @@
 //! Eunoe's speed rests on work that is shared or avoided. These tests count it, so they hold on a machine of any
 //! speed.
 
+use eunoe_client::desk_types::{InboxFilter, WatchInboxResponse};
 use eunoe_client::types::ParticipantKind;
-use eunoe_client::{Feed, StreamOptions, TailEvent, TailStart, input};
+use eunoe_client::{Feed, InboxWatch, StreamOptions, TailEvent, TailStart, input};
 use eunoe_tests::cluster::{Cluster, Setup};
 use eunoe_tests::exposition;
 use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
@@ -308,4 +309,71 @@ async fn a_new_chat_takes_three_entries() {
     }
     counts.sort_unstable();
     assert_eq!(counts[counts.len() / 2], 3, "{counts:?}");
+}
+
+const WATCHERS: usize = 20;
+
+/// Returns the response that has a conversation's message.
+async fn report_of(watch: &mut InboxWatch, seq: u64) -> WatchInboxResponse {
+    loop {
+        let next = tokio::time::timeout(WAIT_TIMEOUT, Box::pin(watch.next())).await;
+        let response = next.unwrap().unwrap().unwrap();
+        let entries = response.entries.iter().filter_map(|it| it.conversation.as_ref());
+        let mut heads = entries
+            .map(|it| it.head_seq)
+            .chain(response.updates.iter().map(|it| it.head_seq));
+        if heads.any(|head| head == seq) {
+            return response;
+        }
+    }
+}
+
+/// A scan of the unread messages would decrypt them. A watch that a busy machine delays reads for itself, so this takes
+/// the median of many messages.
+#[tokio::test(flavor = "multi_thread")]
+async fn twenty_watchers_of_a_hundred_unread_messages_share_one_decryption_and_scan_nothing() {
+    let cluster = Cluster::start_with(Setup {
+        nodes: 1,
+        ..routes(false)
+    })
+    .await;
+    until_upgraded(&cluster).await;
+    let client = cluster
+        .client(Tenant::with_policy(&cluster, "watched").await.name)
+        .await;
+    let created = client.create_conversation(input::support("chat", visitor("anna"), PURPOSE));
+    let id = created.await.unwrap().conversation.id;
+    let message = || input::text_message(&id, visitor("anna"), PURPOSE, "hello");
+    let unread = client.append_many((0..100).map(|_| message()).collect()).await;
+    assert!(unread.iter().all(Result::is_ok));
+    let position = client.list_inbox(Default::default()).await.unwrap().position;
+    let mut watches = Vec::from_iter((0..WATCHERS).map(|number| {
+        let watch = client.watch_inbox(InboxFilter::default(), position.clone());
+        if number % 2 == 0 {
+            watch.with_updates()
+        } else {
+            watch
+        }
+    }));
+    let mut send = async || {
+        let seq = client.append(message()).await.unwrap().seq;
+        join_all(watches.iter_mut().map(|watch| report_of(watch, seq))).await
+    };
+    // The group's journal starts within a second of its index.
+    let updated = async { while send().await[0].updates.is_empty() {} };
+    tokio::time::timeout(WAIT_TIMEOUT, Box::pin(updated))
+        .await
+        .unwrap();
+    let mut counts = Vec::new();
+    for _ in 0..15 {
+        let before = count(&cluster, 1, DECRYPTIONS).await;
+        let reports = send().await;
+        counts.push((count(&cluster, 1, DECRYPTIONS).await - before) as u64);
+        assert_eq!(
+            (reports[0].updates[0].unread, reports[1].entries[0].unread),
+            (100, 100)
+        );
+    }
+    counts.sort_unstable();
+    assert_eq!(counts[counts.len() / 2], 1, "{counts:?}");
 }

@@ -6,3 +6,4 @@ mod history;
 mod inbox;
 mod search;
 mod summaries;
+mod watch;

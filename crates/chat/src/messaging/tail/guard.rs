@@ -323,7 +323,7 @@ impl Watched {
             .note_delivery(visit.as_ref(), self.conversation(), &page)?;
         let id = &self.conversation().id;
         let messages = match live {
-            Some(live) => live.decrypt(&self.chat.cipher, id, &page)?,
+            Some(live) => live.decryption.decrypt(&self.chat.cipher, id, &page)?,
             None => self.chat.cipher.decrypt_page(id, &page)?,
         };
         // A visitor who is linked to the reader may have joined since the start, and then the reader sees no notes.

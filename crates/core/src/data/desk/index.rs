@@ -7,7 +7,7 @@ use eunoe_types::{ConversationId, Fault, Kid};
 
 use super::journal::{Entry, Journal};
 use super::listing::{IndexRow, Listing};
-use super::route::{Route, StaffFilter};
+use super::route::Route;
 use super::row::DeskRow;
 use crate::data::command::Operation;
 use crate::data::purge_row::erased_marker_key;
@@ -144,7 +144,7 @@ fn relist(txn: &mut Txn<'_>, index: &mut IndexRow, id: &ConversationId, extent: 
     let mut listing = match Listing::read(txn, id)?.inspect(|old| old.unlist(txn, id)) {
         Some(old) if is_reusable(&old) => old,
         None if txn.contains(&erased_marker_key(&id.kid()))? => return Ok(()),
-        Some(_) | None => new_listing(txn, id, &head, index.has_journal().then_some(change))?,
+        old => new_listing(txn, id, &head, old, index.has_journal().then_some(change))?,
     };
     if let Some(route) = listing.route.as_mut().filter(|_| extent > Extent::Appended) {
         route.revised = change;
@@ -161,6 +161,7 @@ fn new_listing(
     txn: &Txn<'_>,
     id: &ConversationId,
     head: &HeadRow,
+    old: Option<Listing>,
     revised: Option<u64>,
 ) -> Result<Listing, Fault> {
     let row = conversation(txn, id)?.ok_or_else(missing)?;
@@ -169,8 +170,11 @@ fn new_listing(
     let staff = participants
         .iter()
         .filter(|it| it.kind != ParticipantKind::Visitor);
-    // The assignee may also be the visitor of a ticket.
-    let staff = StaffFilter::of(staff.map(|it| it.kid).chain(agents.iter().copied()));
+    // An assignee may also be the visitor of a ticket, and must hear of a reassignment.
+    let assignees = agents.iter().chain(old.iter().flat_map(|old| &old.agents));
+    let staff = staff.map(|it| it.kid).chain(assignees.copied());
+    let known = old.as_ref().and_then(|old| old.route).map(|route| route.staff);
+    let staff = known.unwrap_or_default().with(staff);
     Ok(Listing {
         tenant: row.tenant,
         agents,

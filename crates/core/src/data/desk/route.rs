@@ -8,14 +8,14 @@ use crate::data::queries::Query;
 use crate::encoding::fields;
 
 /// A Bloom filter of the keys of those who ever took part in a conversation as staff.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StaffFilter(u64);
 
 fields! { StaffFilter { 0 } }
 
 impl StaffFilter {
-    pub(super) fn of(staff: impl IntoIterator<Item = Kid>) -> Self {
-        Self(staff.into_iter().fold(0, |all, kid| all | Self::bits(&kid)))
+    pub(super) fn with(self, staff: impl IntoIterator<Item = Kid>) -> Self {
+        Self(staff.into_iter().fold(self.0, |all, kid| all | Self::bits(&kid)))
     }
 
     /// The last bytes of a key's id are random.

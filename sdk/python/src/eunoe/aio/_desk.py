@@ -16,13 +16,19 @@ class Desk(Base):
             for entry in page.entries:
                 yield entry
 
-    async def watch_inbox(self, selection: types.InboxFilter, *, position: str | None = None) -> InboxWatch:
-        """Follows an inbox from a position, or from the time of this call. To miss nothing, list it afterwards."""
+    async def watch_inbox(
+        self, selection: types.InboxFilter, *, position: str | None = None, updates: bool = False
+    ) -> InboxWatch:
+        """Follows an inbox from a position, or from the time of this call. To miss nothing, list it afterwards.
+
+        With `updates`, a conversation that only got messages since the watch sent its entry is in a response's `updates`.
+        """
         client = as_one_person(self)
         if not position:
             first = types.ListInboxRequest(filter=selection, page_size=1)
             position = (await client.services.desk.list_inbox(first)).position
-        return InboxWatch(client._calls, types.WatchInboxRequest(filter=selection, position=position))
+        request = types.WatchInboxRequest(filter=selection, position=position, updates=updates)
+        return InboxWatch(client._calls, request)
 
     async def search(
         self,

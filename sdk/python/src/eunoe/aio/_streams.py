@@ -195,7 +195,8 @@ class InboxWatch(_Resumable[types.WatchInboxRequest, types.WatchInboxResponse, t
     def _accept(self, response: types.WatchInboxResponse, is_first: bool) -> types.WatchInboxResponse | None:
         if response.position:
             self._source.request.position = response.position
-        is_idle = not (response.entries or response.removed_ids or response.erased_ids or response.reload)
+        changes = (response.entries, response.updates, response.removed_ids, response.erased_ids, response.reload)
+        is_idle = not any(changes)
         # An empty opening is not progress. Otherwise a stream that always fails next would be retried indefinitely.
         if not (is_first and is_idle):
             self._source.mark_progress()

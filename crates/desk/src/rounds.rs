@@ -1,0 +1,200 @@
+//! Finds, round by round, the conversations of a tenant that an inbox must look at again.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
+
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_core::data::{ConversationIdsOf, Route, RouteOf};
+use eunoe_core::{Capability, control};
+use eunoe_crypto::KeyKind;
+use eunoe_types::{ConversationId, Fault, Kid};
+use tokio::sync::OnceCell;
+
+use super::DeskService;
+use super::feed::{Feed, Found, Journalled, Source};
+use super::latest::Newest;
+use super::position::Position;
+
+/// About how many changes of the data groups a round of an inbox has at most.
+const ROUND_CHANGES: usize = 2_048;
+/// The most erasures, people and conversations that a round follows one by one. A busy tenant has dozens of new consents
+/// in each.
+const AFFECTED_MAX: usize = 256;
+
+/// A conversation that may have changed.
+pub(crate) struct Change {
+    pub(crate) id: ConversationId,
+    /// The number of the change in its data group. `None` if its keys or its people's statuses have changed.
+    pub(crate) number: Option<u64>,
+    /// Read after the change.
+    pub(crate) route: Option<Route>,
+}
+
+/// The newest message of each change's conversation, once a watch has read it.
+pub(crate) type NewestMessages = Vec<OnceCell<Option<Newest>>>;
+
+/// The changes between two positions.
+pub(crate) struct Round {
+    pub(crate) from: Position,
+    pub(crate) to: Position,
+    pub(crate) changes: Vec<Change>,
+    /// Whether other conversations may have changed too.
+    pub(crate) reload: bool,
+    /// Whether no further change was waiting.
+    pub(crate) is_at_end: bool,
+    /// Weak, so that a watch whose caller has stopped reading keeps no plaintext.
+    pub(crate) newest: Weak<NewestMessages>,
+}
+
+impl Round {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.changes.is_empty() && !self.reload
+    }
+
+    /// Lets its watches share the newest messages for as long as the result lives.
+    pub(crate) fn share_messages(&mut self) -> Arc<NewestMessages> {
+        let messages = Arc::new(Vec::from_iter(self.changes.iter().map(|_| OnceCell::new())));
+        self.newest = Arc::downgrade(&messages);
+        messages
+    }
+}
+
+/// Reads the rounds of one tenant.
+pub(crate) struct Rounds {
+    pub(crate) feed: Feed,
+    wanted: Journalled,
+}
+
+impl Rounds {
+    /// An inbox reloads instead of following the conversations of every key.
+    pub(crate) fn of_entries(tenant: Kid, position: Position) -> Self {
+        Self {
+            feed: Feed::new(tenant, position).with_batch(ROUND_CHANGES),
+            wanted: Journalled::Reinstated,
+        }
+    }
+
+    pub(crate) fn of_heads(tenant: Kid, position: Position) -> Self {
+        Self {
+            feed: Feed::new(tenant, position),
+            wanted: Journalled::All,
+        }
+    }
+
+    /// Reads the next round. With `is_thorough`, it asks every group.
+    pub(crate) async fn next(&mut self, desk: &DeskService, is_thorough: bool) -> ApiResult<Round> {
+        let from = self.feed.position.clone();
+        let mut found = Found::new();
+        let mut reload = false;
+        let mut is_at_end = self.feed.read_data(desk, is_thorough, &mut found).await?;
+        let affected = self.affected(desk, &mut reload).await?;
+        is_at_end &= self.feed.read_journal(desk, self.wanted, &mut found).await?;
+        let numbers = found.into_iter().map(|(id, source)| match source {
+            Source::Data(number) => (id, Some(number)),
+            Source::Journal(_) => (id, None),
+        });
+        let mut numbers = BTreeMap::from_iter(numbers);
+        numbers.extend(affected.into_iter().map(|id| (id, None)));
+        let mut routes = BTreeMap::new();
+        if self.wanted == Journalled::Reinstated && !numbers.is_empty() {
+            routes = self::routes(desk, &Vec::from_iter(numbers.keys().copied())).await?;
+        }
+        let changes = numbers.into_iter().map(|(id, number)| Change {
+            id,
+            number,
+            route: routes.get(&id).copied(),
+        });
+        Ok(Round {
+            from,
+            to: self.feed.position.clone(),
+            changes: changes.collect(),
+            reload,
+            is_at_end,
+            newest: Weak::new(),
+        })
+    }
+
+    /// Advances through the erasures and changes of status, and returns the conversations that they affect. If
+    /// those are not all known, it sets `reload`.
+    async fn affected(&mut self, desk: &DeskService, reload: &mut bool) -> ApiResult<Vec<ConversationId>> {
+        let groups = &desk.context.groups;
+        let tenant = self.feed.tenant;
+        let position = &mut self.feed.position;
+        desk.context
+            .check_incarnation(position.incarnation, groups.last_recovery())?;
+        let mut now = desk.watch_position(tenant, position.changes.clone())?;
+        now.journal = position.journal.or(now.journal);
+        let old = std::mem::replace(position, now.clone());
+        // The journal has all of that, from the position's first place in it.
+        if now == old || (self.wanted == Journalled::All && old.journal.is_some()) {
+            return Ok(Vec::new());
+        }
+        let new = usize::try_from(now.erasures - old.erasures).unwrap_or(usize::MAX);
+        let (erasures, owners) = groups.control().with_view(|view| {
+            let erasures = control::erasures_of(view, &tenant, Some(now.erasures), new.min(AFFECTED_MAX))?;
+            Ok::<_, Fault>((erasures, control::rule_changes(view, old.rule_change)?))
+        })??;
+        *reload = new > AFFECTED_MAX || owners.is_none();
+        let mut ids = Vec::new();
+        let mut people = BTreeSet::new();
+        for (_, row) in erasures.into_iter().take(new) {
+            match row.kind == KeyKind::Conv.tag() {
+                true => ids.push(ConversationId(row.target.0)),
+                false => *reload = true,
+            }
+            people.extend((row.kind == KeyKind::Subject.tag()).then_some(row.target));
+        }
+        for owner in owners.unwrap_or_default() {
+            *reload |= owner == tenant;
+            people.extend(
+                groups
+                    .key_state(&owner)?
+                    .filter(|key| key.parent == Some(tenant))
+                    .map(|_| owner),
+            );
+        }
+        *reload |= people.len() > AFFECTED_MAX;
+        let of_person = |kid| ConversationIdsOf {
+            kid,
+            after: None,
+            rows: AFFECTED_MAX + 1,
+        };
+        let queries = Vec::from_iter(people.into_iter().take(AFFECTED_MAX).map(of_person));
+        for group in groups.data() {
+            match group.ask_all(&queries).await {
+                Err(error) if error.is_split() => *reload = true,
+                found => ids.extend(found?.into_iter().flatten()),
+            }
+        }
+        *reload |= ids.len() > AFFECTED_MAX;
+        ids.truncate(AFFECTED_MAX);
+        Ok(ids)
+    }
+}
+
+/// Without its route, a conversation is looked at by every watch.
+async fn routes(desk: &DeskService, ids: &[ConversationId]) -> ApiResult<BTreeMap<ConversationId, Route>> {
+    let groups = &desk.context.groups;
+    let mut routes = BTreeMap::new();
+    if !groups
+        .control()
+        .with_view(|view| Capability::MessageJournal.is_enabled(view))??
+    {
+        return Ok(routes);
+    }
+    for group in groups.data() {
+        let own = ids.iter().filter(|id| group.shards().contains(id.shard()));
+        let queries = Vec::from_iter(own.copied().map(RouteOf));
+        let answers = match group.ask_all(&queries).await {
+            Err(error) if error.is_split() => continue,
+            answers => answers?,
+        };
+        routes.extend(
+            queries
+                .iter()
+                .zip(answers)
+                .filter_map(|(query, route)| Some((query.0, route?))),
+        );
+    }
+    Ok(routes)
+}
