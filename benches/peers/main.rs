@@ -8,7 +8,8 @@
 //! benches/README.md describes the live chat and the `EUNOE_BENCH_*` settings. `EUNOE_ETCD`,
 //! `EUNOE_NATS_SERVER`, `EUNOE_REDIS_SERVER` and `EUNOE_POSTGRES_BIN` locate the servers; `make bench-peers`
 //! installs them. The argument `training` runs the load for profile-guided optimisation instead,
-//! `quick` the live chat at one rate, `scale` that on 3, 6 and 9 nodes, and `backups` that with scheduled backups.
+//! `quick` the live chat at one rate, `scale` that on 3, 6 and 9 nodes, `backups` that with scheduled backups, and
+//! `purge` that during a purge.
 
 mod disk;
 mod etcd;
@@ -51,6 +52,9 @@ async fn main() -> Result<(), Failure> {
     }
     if std::env::args().any(|argument| argument == "backups") {
         return Box::pin(live::backups::run(&plan)).await;
+    }
+    if std::env::args().any(|argument| argument == "purge") {
+        return Box::pin(live::purge::run(&plan)).await;
     }
     let mut arguments = std::env::args().skip_while(|argument| argument != "quick");
     if arguments.next().is_some() {

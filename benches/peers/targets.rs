@@ -149,6 +149,7 @@ fn live_chat(plan: &Plan, live: Option<&Comparison>) -> [Row; 2] {
     let scores = vec![
         score(POSTGRES, 3.0, |live| &live.postgres.ramp),
         score("batched PostgreSQL", 1.0, |live| &live.batched.ramp),
+        score("unwatched", 0.8, |live| &live.unwatched.ramp),
     ];
     let medians = LIGHT_RATES.map(|rate| {
         let medians = live.and_then(|live| {

@@ -6,7 +6,7 @@ use std::ops::Sub;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use eunoe_client::{Context, Timeouts};
+use eunoe_client::{Context, Timeouts, Token};
 use eunoe_harness::cluster::{self as harness, Process, Setup, programs};
 use eunoe_harness::processes;
 use eunoe_harness::wait::until_true;
@@ -234,6 +234,33 @@ impl Cluster {
         let mut context = self.harness.context(role, tenant, None);
         context.timeouts = Timeouts::default();
         context
+    }
+
+    /// Returns the context of an agent of the benchmarks' tenant, with a token.
+    pub async fn context_of_agent(&self, agent: &str) -> Context {
+        let token = [
+            "token",
+            "--tenant",
+            "bench",
+            "--role",
+            "agent",
+            "--ttl",
+            "3600",
+            "--subject",
+            agent,
+        ];
+        let printed = self.harness.dev(&token).await;
+        let mut context = self.context();
+        context.certificate = None;
+        context.token = printed["token"]
+            .as_str()
+            .map(|token| Token::Text(token.to_owned()));
+        context
+    }
+
+    /// A node's process log.
+    pub fn log(&self, node: u64) -> String {
+        self.harness.log(node)
     }
 
     /// The current counters, with a timestamp.

@@ -28,6 +28,8 @@ const CONNECTIONS: usize = 5_000;
 
 pub(crate) struct Comparison {
     pub(crate) eunoe: Measured,
+    /// Eunoe without agents.
+    pub(crate) unwatched: Measured,
     pub(crate) postgres: Measured,
     pub(crate) batched: Measured,
 }
@@ -37,12 +39,16 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Option<Compa
     if !plan.includes(Part::Live) {
         return Ok(None);
     }
+    // An inbox's index stays, so the chat without agents needs a cluster of its own.
+    let mut plain_cluster = Cluster::start(plan.live_setup()).await;
+    let plain = Population::create(&plain_cluster, plan.conversations, plan.history()).await?;
+    plain_cluster.stop().await;
     let mut cluster = Cluster::start(plan.live_setup()).await;
-    let population = Population::create(&cluster, plan.conversations, plan.history()).await?;
+    let population = Population::create_with_agents(&cluster, plan.conversations, plan.history()).await?;
     cluster.stop().await;
     let peer = Postgres::start(&Certificates::of_node(cluster.dir())?, plan).await?;
-    let [mut eunoe, mut postgres, mut batched] =
-        ["Eunoe", "PostgreSQL", "PostgreSQL, batched"].map(Measured::new);
+    let [mut eunoe, mut unwatched, mut postgres, mut batched] =
+        ["Eunoe", "Eunoe, unwatched", "PostgreSQL", "PostgreSQL, batched"].map(Measured::new);
     for round in 1..=plan.rounds {
         cluster.start_again().await;
         match population.subscribe(&cluster, Subscribers::Feeds).await {
@@ -61,6 +67,7 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Option<Compa
             Err(error) => eunoe.ramp.obstacle = Some(error.to_string()),
         }
         cluster.stop().await;
+        Box::pin(turn_of_eunoe(&mut unwatched, plan, &mut plain_cluster, &plain)).await;
         turn(&mut postgres, plan, async |rate, length| {
             peer.single.run(rate, length).await
         })
@@ -71,9 +78,7 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Option<Compa
         .await;
     }
     Box::pin(with_competition(plan, record, &mut cluster, &population, &peer)).await?;
-    // Last, because the inbox's index stays.
-    let desk = Box::pin(with_inbox(plan, &mut cluster, &population)).await;
-    let systems = [&eunoe, &postgres, &batched, &desk];
+    let systems = [&eunoe, &unwatched, &postgres, &batched];
     table::print(
         &format!("live chat, {} conversations", plan.conversations),
         &systems,
@@ -89,21 +94,19 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Option<Compa
     }
     Ok(Some(Comparison {
         eunoe,
+        unwatched,
         postgres,
         batched,
     }))
 }
 
-/// Runs one more round of Eunoe while a desk watches the inbox.
-async fn with_inbox(plan: &Plan, cluster: &mut Cluster, population: &Population) -> Measured {
-    let mut desk = Measured::new("Eunoe, inbox watched");
+async fn turn_of_eunoe(system: &mut Measured, plan: &Plan, cluster: &mut Cluster, population: &Population) {
     cluster.start_again().await;
-    match population.subscribe(cluster, Subscribers::FeedsAndInbox).await {
-        Ok(chat) => turn(&mut desk, plan, async |rate, length| chat.run(rate, length).await).await,
-        Err(error) => desk.ramp.obstacle = Some(error.to_string()),
+    match population.subscribe(cluster, Subscribers::Feeds).await {
+        Ok(chat) => turn(system, plan, async |rate, length| chat.run(rate, length).await).await,
+        Err(error) => system.ramp.obstacle = Some(error.to_string()),
     }
     cluster.stop().await;
-    desk
 }
 
 /// Runs one more round of Eunoe and PostgreSQL while another load slows all cores.
@@ -206,7 +209,7 @@ impl Comparison {
             }
             None => None,
         };
-        [&self.eunoe, &self.postgres, &self.batched]
+        [&self.eunoe, &self.unwatched, &self.postgres, &self.batched]
             .into_iter()
             .filter_map(obstacle)
             .collect()

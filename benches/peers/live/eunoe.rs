@@ -8,8 +8,10 @@ use eunoe_benches::cases::PURPOSE;
 use eunoe_benches::cluster::Cluster;
 use eunoe_benches::consent::{put_policy, start};
 use eunoe_benches::live_chat::deliveries::{Deliveries, SUBSCRIBERS, text};
+use eunoe_benches::live_chat::inboxes::{agent_of, is_answer};
 use eunoe_benches::live_chat::load::{Chat, Load, Step};
 use eunoe_benches::{erasures, to_failure};
+use eunoe_client::desk_types::ListInboxRequest;
 use eunoe_client::types::{ContentState, LegalBasis, MessageInput, Participant, ParticipantKind};
 use eunoe_client::{Client, input};
 use eunoe_harness::processes;
@@ -17,7 +19,8 @@ use futures::stream::{self, StreamExt as _};
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::JoinSet;
 
-use super::subscribers::{Subscriber, Subscribers, watch_inbox};
+use super::agents;
+use super::subscribers::{Subscriber, Subscribers};
 use crate::eunoe::newest;
 use crate::system::{Failure, NODES, PAGE};
 
@@ -38,6 +41,8 @@ pub(crate) struct Population {
 struct People {
     next: AtomicUsize,
     takes_steps: AtomicBool,
+    /// Whether each conversation has an agent, who answers and watches.
+    has_agents: bool,
 }
 
 struct EunoeChat {
@@ -60,16 +65,41 @@ impl Population {
         conversations: usize,
         history: u64,
     ) -> Result<Self, Failure> {
+        Self::store(cluster, conversations, history, false).await
+    }
+
+    /// Like [`Self::create`], with agents who answer and watch their inboxes.
+    pub(crate) async fn create_with_agents(
+        cluster: &Cluster,
+        conversations: usize,
+        history: u64,
+    ) -> Result<Self, Failure> {
+        Self::store(cluster, conversations, history, true).await
+    }
+
+    async fn store(
+        cluster: &Cluster,
+        conversations: usize,
+        history: u64,
+        has_agents: bool,
+    ) -> Result<Self, Failure> {
         put_policy(&connect(cluster, "dpo").await?, LegalBasis::Consent).await?;
         let client = connect(cluster, "platform").await?;
         let mut ids = Vec::with_capacity(conversations);
         let people = Arc::new(People {
             next: AtomicUsize::new(conversations),
             takes_steps: AtomicBool::new(false),
+            has_agents,
         });
+        if has_agents {
+            // This starts the index, so that it need not be built later.
+            client.list_inbox(ListInboxRequest::default()).await?;
+        }
         let fill = async |number| {
             let (_, id) = people.start(&client, Some(number)).await?;
-            let messages = (1..=history).map(|seq| message(&id, number, seq)).collect();
+            let messages = (1..=history)
+                .map(|seq| people.message(&id, number, seq))
+                .collect();
             for ack in client.append_many(messages).await {
                 ack?;
             }
@@ -102,7 +132,7 @@ impl Population {
                 deliveries: Arc::clone(&self.deliveries),
             };
             match kind {
-                Subscribers::Feeds | Subscribers::FeedsAndInbox => {
+                Subscribers::Feeds => {
                     tasks.spawn(
                         subscriber.follow_all(connect(cluster, "platform").await?, Arc::clone(&self.ids)),
                     );
@@ -122,9 +152,9 @@ impl Population {
             Ok(proof.ok_or("the subscribers ended")??)
         };
         prepare_all("subscribers", self.ids.len() * SUBSCRIBERS, prove, |_, ()| {}).await?;
-        if let Subscribers::FeedsAndInbox = kind {
-            let client = connect(cluster, "platform").await?;
-            tasks.spawn(watch_inbox(client, Arc::clone(&self.deliveries)).await?);
+        let mut inboxes = None;
+        if self.people.has_agents {
+            inboxes = Some(agents::watch(cluster, &self.ids, &self.deliveries, &mut tasks).await?);
         }
         let chat = EunoeChat {
             client: connect(cluster, "platform").await?.with_batched_appends(),
@@ -134,8 +164,12 @@ impl Population {
         let load = Load {
             chat: Arc::new(chat),
             deliveries: Arc::clone(&self.deliveries),
+            inboxes,
             pids: cluster.pids().to_vec(),
         };
+        if self.people.has_agents {
+            load.sweep().await?;
+        }
         Ok(LiveChat {
             cluster,
             load,
@@ -206,15 +240,26 @@ fn visitor(number: usize) -> Participant {
     input::participant(ParticipantKind::Visitor, format!("live/{number}"))
 }
 
-fn message(id: &str, conversation: usize, seq: u64) -> MessageInput {
-    input::text_message(id, visitor(conversation), PURPOSE, text(conversation, seq))
+fn agent(conversation: usize) -> Participant {
+    input::participant(ParticipantKind::Agent, agents::name(agent_of(conversation)))
 }
 
 impl People {
+    fn message(&self, id: &str, conversation: usize, seq: u64) -> MessageInput {
+        let author = match self.has_agents && is_answer(seq) {
+            true => agent(conversation),
+            false => visitor(conversation),
+        };
+        input::text_message(id, author, PURPOSE, text(conversation, seq))
+    }
+
     /// Starts the conversation of the person with this number, or else of a new one.
     async fn start(&self, client: &Client, number: Option<usize>) -> Result<(usize, String), Failure> {
         let number = number.unwrap_or_else(|| self.next.fetch_add(1, Ordering::Relaxed));
-        let request = input::support(format!("chat-{number}"), visitor(number), PURPOSE);
+        let mut request = input::support(format!("chat-{number}"), visitor(number), PURPOSE);
+        request
+            .participants
+            .extend(self.has_agents.then(|| agent(number)));
         Ok((number, start(client, request, &self.takes_steps).await?))
     }
 }
@@ -223,7 +268,7 @@ impl Chat for EunoeChat {
     async fn send(&self, conversation: usize, seq: u64) -> Result<u64, Failure> {
         Ok(self
             .client
-            .append(message(&self.ids[conversation], conversation, seq))
+            .append(self.people.message(&self.ids[conversation], conversation, seq))
             .await?
             .seq)
     }

@@ -1,5 +1,6 @@
 //! The live chat on Eunoe and on PostgreSQL.
 
+mod agents;
 pub(crate) mod backups;
 mod comparison;
 mod competition;
@@ -8,6 +9,7 @@ mod groups;
 mod postgres;
 mod postgres_batches;
 mod postgres_wal;
+pub(crate) mod purge;
 pub(crate) mod quick;
 pub(crate) mod scale;
 mod subscribers;

@@ -1,11 +1,13 @@
 //! The live chat on PostgreSQL. As in its users' deployments, a pool of connections writes, and gateways
 //! listen on one channel and pass each notification to their subscriber. A channel for each conversation
-//! would be slower, because a backend searches its channels one by one.
+//! would be slower, because a backend searches its channels one by one. One more gateway serves all agents' inboxes,
+//! because each notification wakes every listening backend.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use eunoe_benches::live_chat::deliveries::{Deliveries, SUBSCRIBERS, text};
+use eunoe_benches::live_chat::inboxes::{AGENTS, Inboxes, Shown};
 use eunoe_benches::live_chat::load::{Chat, Load};
 use tokio::sync::Semaphore;
 use tokio_postgres::types::ToSql;
@@ -70,8 +72,18 @@ impl Postgres {
         let deliveries = Arc::new(Deliveries::new(plan.conversations, plan.history()));
         let mut gateways = Vec::new();
         for subscriber in 0..SUBSCRIBERS {
-            gateways.push(listen(certificates, cluster.port(), subscriber, Arc::clone(&deliveries)).await?);
+            let own = Arc::clone(&deliveries);
+            let deliver = move |payload: &str| {
+                let (conversation, seq, text) = parse(payload)?;
+                own.deliver(conversation, subscriber, seq, text);
+                Some(())
+            };
+            gateways.push(listen(certificates, cluster.port(), "messages", &deliveries, deliver).await?);
         }
+        let inboxes = Arc::new(Inboxes::new(plan.conversations));
+        let own = Arc::clone(&inboxes);
+        let show = move |payload: &str| parse_entry(payload).map(|shown| own.show(&shown));
+        gateways.push(listen(certificates, cluster.port(), "inboxes", &deliveries, show).await?);
         let chat = Arc::new(PostgresChat {
             idle: Mutex::new(sessions),
             permits: Semaphore::new(POOL),
@@ -81,11 +93,13 @@ impl Postgres {
             batched: Load {
                 chat: Arc::new(Batched::start(Arc::clone(&chat))),
                 deliveries: Arc::clone(&deliveries),
+                inboxes: Some(Arc::clone(&inboxes)),
                 pids: cluster.pids(),
             },
             single: Load {
                 chat,
                 deliveries,
+                inboxes: Some(inboxes),
                 pids: cluster.pids(),
             },
             _gateways: gateways,
@@ -96,12 +110,14 @@ impl Postgres {
 
 /// Stores the conversations and their history, and waits until both standbys have replayed them over TLS.
 async fn populate(client: &Client, plan: &Plan) -> Result<(), Failure> {
-    client.batch_execute(include_str!("schema.sql")).await?;
+    client
+        .batch_execute(&include_str!("schema.sql").replace(":agents", &AGENTS.to_string()))
+        .await?;
     let numbers = format!("generate_series(0, {}) AS number", plan.conversations - 1);
     let create =
         format!("SELECT count(create_conversation(number)) FROM {numbers}; ANALYZE subjects, conversations");
     client.batch_execute(&create).await?;
-    let store = format!("SELECT count(store_message(number, $1, $2)) FROM {numbers}");
+    let store = format!("SELECT count((store_message(number, $1, $2)).last_seq) FROM {numbers}");
     for seq in 1..=plan.history() {
         client
             .execute(&store, &[&request_id(0, seq), &text(0, seq)])
@@ -122,27 +138,28 @@ fn request_id(conversation: usize, seq: u64) -> String {
     format!("{conversation:016x}{seq:016x}")
 }
 
-/// Starts a gateway, which listens until the returned client is dropped.
+/// Starts a gateway, which listens until the returned client is dropped. `receive` returns `None` for a malformed payload.
 async fn listen(
     certificates: &Certificates,
     port: u16,
-    subscriber: usize,
-    deliveries: Arc<Deliveries>,
+    channel: &str,
+    deliveries: &Arc<Deliveries>,
+    receive: impl Fn(&str) -> Option<()> + Send + 'static,
 ) -> Result<Client, Failure> {
+    let deliveries = Arc::clone(deliveries);
     let (client, mut connection) = certificates.connect(port).await?;
     tokio::spawn(async move {
         while let Some(Ok(message)) = std::future::poll_fn(|context| connection.poll_message(context)).await {
             let AsyncMessage::Notification(notification) = message else {
                 continue;
             };
-            let Some((conversation, seq, text)) = parse(notification.payload()) else {
+            if receive(notification.payload()).is_none() {
                 break;
-            };
-            deliveries.deliver(conversation, subscriber, seq, text);
+            }
         }
         deliveries.lose("a listener lost its connection or got a malformed notification".to_owned());
     });
-    client.batch_execute("LISTEN messages").await?;
+    client.batch_execute(&format!("LISTEN {channel}")).await?;
     Ok(client)
 }
 
@@ -155,10 +172,25 @@ fn parse(payload: &str) -> Option<(usize, u64, &str)> {
     ))
 }
 
+/// The payload has the agent and the unread count before that of a message.
+fn parse_entry(payload: &str) -> Option<Shown<'_>> {
+    let (agent, rest) = payload.split_once(' ')?;
+    let (unread, rest) = rest.split_once(' ')?;
+    let (conversation, head, preview) = parse(rest)?;
+    Some(Shown {
+        agent: agent.parse().ok()?,
+        conversation,
+        head,
+        preview,
+        unread: unread.parse().ok()?,
+    })
+}
+
 impl Session {
     async fn prepare(client: Client) -> Result<Self, Failure> {
+        // The visitor has the conversation's number, and their key encrypts all of it.
         let page = format!(
-            "SELECT seq, sent, reference, decrypt_iv(body, key, iv, 'aes-cbc') \
+            "SELECT seq, sent, reference, decrypt_iv(body, (SELECT key FROM subjects WHERE id = $1), iv, 'aes-cbc') \
              FROM (SELECT * FROM messages WHERE conversation = $1 ORDER BY seq DESC LIMIT {PAGE}) AS page \
              JOIN subjects ON subjects.id = author ORDER BY seq DESC"
         );

@@ -37,20 +37,19 @@ pub(crate) async fn run(mut plan: Plan, programs: impl Iterator<Item = String>) 
         ..plan.live_setup()
     };
     let mut cluster = Cluster::start(setup).await;
-    let population = Population::create(&cluster, plan.conversations, plan.history()).await?;
+    let population = match setting("EUNOE_BENCH_INBOX", 0) {
+        0 => Population::create(&cluster, plan.conversations, plan.history()).await?,
+        _ => Population::create_with_agents(&cluster, plan.conversations, plan.history()).await?,
+    };
     let rates = std::env::var("EUNOE_BENCH_RATE").unwrap_or_else(|_| RATE.to_owned());
     let rates: Vec<f64> = rates.split(',').map(str::parse).collect::<Result<_, _>>()?;
-    let subscribers = match setting("EUNOE_BENCH_INBOX", 0) {
-        0 => Subscribers::Feeds,
-        _ => Subscribers::FeedsAndInbox,
-    };
     let mut builds = Vec::new();
     let mut runs = Vec::new();
     for program in &programs {
         cluster.stop().await;
         select(program)?;
         cluster.start_again().await;
-        let chat = population.subscribe(&cluster, subscribers).await?;
+        let chat = population.subscribe(&cluster, Subscribers::Feeds).await?;
         let mut build = Measured::new(program);
         build
             .others

@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use eunoe_benches::cases::PURPOSE;
 use eunoe_benches::live_chat::deliveries::Deliveries;
-use eunoe_client::desk_types::InboxFilter;
 use eunoe_client::types::part;
-use eunoe_client::{Client, ClientError, InboxWatch, TailEvent, TailStart, input};
+use eunoe_client::{Client, ClientError, TailEvent, TailStart, input};
 use tokio::sync::mpsc;
 
 use crate::system::Failure;
@@ -17,8 +16,6 @@ use crate::system::Failure;
 pub(crate) enum Subscribers {
     /// Each feed has one subscriber of every conversation.
     Feeds,
-    /// A desk also watches the inbox of all conversations.
-    FeedsAndInbox,
     /// Each has a connection and a tail.
     OwnConnections,
 }
@@ -30,29 +27,6 @@ pub(super) struct Subscriber {
     pub(super) number: usize,
     pub(super) proofs: mpsc::UnboundedSender<Result<(), String>>,
     pub(super) deliveries: Arc<Deliveries>,
-}
-
-/// Starts to watch the inbox, and waits until its index is built. The returned future reads the changes.
-pub(super) async fn watch_inbox(
-    client: Client,
-    deliveries: Arc<Deliveries>,
-) -> Result<impl Future<Output = ()>, Failure> {
-    let filter = InboxFilter {
-        purpose: PURPOSE.to_owned(),
-        ..InboxFilter::default()
-    };
-    let next = async |watch: &mut InboxWatch| -> Result<(), Failure> {
-        Ok(watch.next().await.ok_or("its stream ended")?.map(drop)?)
-    };
-    let mut watch = client.watch_inbox(filter, "");
-    next(&mut watch).await?;
-    Ok(async move {
-        loop {
-            if let Err(error) = next(&mut watch).await {
-                return deliveries.lose(format!("the inbox watch was lost: {error}"));
-            }
-        }
-    })
 }
 
 impl Subscriber {

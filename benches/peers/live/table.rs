@@ -59,6 +59,7 @@ impl Measured {
                 "delivered": step.delivered,
                 "p50_ms": step.p50_ms,
                 "p99_ms": step.p99_ms,
+                "inbox_lag_ms": step.inbox_lag_ms,
                 "server_cpu_us": step.server_cpu_us,
                 "client_cpu_us": step.client_cpu_us,
                 "memory_mb_per_node": step.memory_mb,
@@ -83,18 +84,20 @@ pub(crate) fn cell(text: &str) -> String {
 #[expect(clippy::print_stdout, reason = "printing the table is the program's purpose")]
 pub(super) fn print(title: &str, systems: &[&Measured]) {
     println!(
-        "\n### {title}\n\n| system | run | messages per second | p50 ms | p99 ms | server CPU µs, {NODES} nodes | \
-         client CPU µs | MB a node | block cache MB | result |\n|---|---|---|---|---|---|---|---|---|---|"
+        "\n### {title}\n\n| system | run | messages per second | p50 ms | p99 ms | inbox lag ms | server CPU µs, {NODES} nodes | \
+         client CPU µs | MB a node | block cache MB | result |\n|---|---|---|---|---|---|---|---|---|---|---|"
     );
     for system in systems {
         for (run, step) in system.runs() {
             let is_score = system.ramp.score().is_some_and(|score| std::ptr::eq(score, step));
             println!(
-                "| {} | {run} | {:.0} | {:.1} | {:.1} | {:.0} | {:.0} | {:.0} | {:.0} | {} |",
+                "| {} | {run} | {:.0} | {:.1} | {:.1} | {} | {:.0} | {:.0} | {:.0} | {:.0} | {} |",
                 system.name,
                 step.rate,
                 step.p50_ms,
                 step.p99_ms,
+                step.inbox_lag_ms
+                    .map_or("–".to_owned(), |lag| format!("{lag:.0}")),
                 step.server_cpu_us,
                 step.client_cpu_us,
                 step.memory_mb,

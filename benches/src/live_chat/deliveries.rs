@@ -91,6 +91,16 @@ impl Deliveries {
         Some((conversation, progress.sent))
     }
 
+    /// Starts a message in every idle conversation. Returns each with the message's sequence number.
+    pub(super) fn start_everywhere(&self) -> Vec<(usize, u64)> {
+        let state = &mut *self.lock();
+        let started = state.idle.drain(..).map(|conversation| {
+            state.conversations[conversation].sent += 1;
+            (conversation, state.conversations[conversation].sent)
+        });
+        started.collect()
+    }
+
     /// Picks a random conversation. Returns it with the number of its acknowledged messages.
     pub(super) fn any(&self) -> Option<(usize, u64)> {
         let mut state = self.lock();

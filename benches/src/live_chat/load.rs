@@ -7,6 +7,7 @@ use eunoe_harness::processes::{total_cpu, total_memory_bytes};
 use tokio::task::JoinSet;
 
 use super::deliveries::Deliveries;
+use super::inboxes::Inboxes;
 use crate::cases::PAGE;
 use crate::cluster::NODES;
 use crate::measure::{ms, percentile};
@@ -18,6 +19,8 @@ pub const P99_MS_MAX: f64 = 50.0;
 const MESSAGES_PER_PAGE: usize = 20;
 /// A delivery that has not arrived this long after the last send is missing.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
+/// The messages in flight while each conversation gets one.
+const SWEEP_CONCURRENCY: usize = 64;
 
 /// The calls of the load. The system's subscribers report to [`Deliveries`].
 pub trait Chat: Send + Sync + 'static {
@@ -40,6 +43,8 @@ pub struct Step {
     pub p50_ms: f64,
     /// The 99th percentile of that time.
     pub p99_ms: f64,
+    /// The longest time until an agent's inbox showed a message, if agents watch.
+    pub inbox_lag_ms: Option<f64>,
     /// CPU time of all nodes per message. It includes pages, new conversations and idle subscribers.
     pub server_cpu_us: f64,
     /// CPU time of the senders and subscribers per message.
@@ -67,6 +72,8 @@ pub struct Load<C> {
     pub chat: Arc<C>,
     /// Where its subscribers report.
     pub deliveries: Arc<Deliveries>,
+    /// Where its agents report, if it has any.
+    pub inboxes: Option<Arc<Inboxes>>,
     /// Its servers.
     pub pids: Vec<u32>,
 }
@@ -88,8 +95,10 @@ impl<C: Chat> Load<C> {
         outcome.latencies.sort_unstable();
         let delivered = outcome.latencies.len();
         let each_us = |cpu: Duration| cpu.as_secs_f64() * 1e6 / delivered.max(1) as f64;
+        let (lag, inbox_fault) = self.inboxes.as_ref().map(|it| it.take_outcome()).unzip();
         Ok(Step {
             rate,
+            inbox_lag_ms: lag.map(ms),
             delivered,
             p50_ms: ms(percentile(&outcome.latencies, 50)),
             p99_ms: ms(percentile(&outcome.latencies, 99)),
@@ -98,8 +107,40 @@ impl<C: Chat> Load<C> {
             memory_mb: total_memory_bytes(&self.pids)? as f64 / 1e6 / NODES as f64,
             block_cache_mb: 0.0,
             is_overloaded,
-            fault: self.deliveries.loss().or(outcome.fault),
+            fault: self.deliveries.loss().or(outcome.fault).or(inbox_fault.flatten()),
         })
+    }
+
+    /// Sends a message to every conversation, without measuring. Each is then an ongoing chat for its agent's watch.
+    pub async fn sweep(&self) -> Result<(), Failure> {
+        let mut calls = JoinSet::new();
+        for (conversation, seq) in self.deliveries.start_everywhere() {
+            if calls.len() == SWEEP_CONCURRENCY {
+                calls.join_next().await.transpose()?;
+            }
+            self.send(&mut calls, conversation, seq, Instant::now());
+        }
+        self.drain(&mut calls).await?;
+        self.deliveries.take_outcome();
+        self.inboxes.as_ref().map(|it| it.take_outcome());
+        self.deliveries.loss().map_or(Ok(()), |loss| Err(loss.into()))
+    }
+
+    fn send(&self, calls: &mut JoinSet<()>, conversation: usize, seq: u64, scheduled: Instant) {
+        if let Some(inboxes) = &self.inboxes {
+            inboxes.expect(conversation, seq, scheduled);
+        }
+        calls.spawn(send(self.shared(), conversation, seq));
+    }
+
+    fn shared(&self) -> Shared<C> {
+        (Arc::clone(&self.chat), Arc::clone(&self.deliveries))
+    }
+
+    /// The messages that lack their ack, a delivery or their place in an inbox.
+    fn unfinished(&self) -> usize {
+        let unshown = self.inboxes.as_ref().map_or(0, |it| it.behind());
+        self.deliveries.in_flight().max(unshown)
     }
 
     /// Starts each call when it is due. Returns false if it gave up.
@@ -122,12 +163,11 @@ impl<C: Chat> Load<C> {
             let Some((conversation, seq)) = self.deliveries.start_message(scheduled) else {
                 return Ok(false);
             };
-            let shared = || (Arc::clone(&self.chat), Arc::clone(&self.deliveries));
-            calls.spawn(send(shared(), conversation, seq));
+            self.send(calls, conversation, seq, scheduled);
             if number % MESSAGES_PER_PAGE == 0 {
-                calls.spawn(page(shared()));
+                calls.spawn(page(self.shared()));
             } else if number % MESSAGES_PER_PAGE == MESSAGES_PER_PAGE / 2 {
-                calls.spawn(create(shared()));
+                calls.spawn(create(self.shared()));
             }
         }
         Ok(true)
@@ -135,9 +175,9 @@ impl<C: Chat> Load<C> {
 
     async fn drain(&self, calls: &mut JoinSet<()>) -> Result<(), Failure> {
         let started = Instant::now();
-        while (!calls.is_empty() || self.deliveries.in_flight() > 0) && self.deliveries.loss().is_none() {
+        while (!calls.is_empty() || self.unfinished() > 0) && self.deliveries.loss().is_none() {
             if started.elapsed() > DRAIN_TIMEOUT {
-                let messages = self.deliveries.in_flight();
+                let messages = self.unfinished();
                 let calls = calls.len();
                 self.deliveries
                     .lose(format!("{messages} messages and {calls} calls never completed"));

@@ -2,5 +2,6 @@
 //! is delivered to two subscribers.
 
 pub mod deliveries;
+pub mod inboxes;
 pub mod load;
 pub mod ramp;
