@@ -271,6 +271,8 @@ pub(crate) const LAST_VISIBILITY_CHANGE: u8 = 0xb2;
 pub(crate) const MESSAGE_JOURNAL: u8 = 0xb3;
 /// Data groups: how far the rows of erased conversations are deleted. It has one row.
 pub(crate) const DELETION: u8 = 0xb4;
+/// Data groups: the tenant of each row of the journal of messages, by its number.
+pub(crate) const JOURNAL_ORDER: u8 = 0xb5;
 
 /// Builds a key of `table` from its parts.
 pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {

@@ -60,7 +60,7 @@ pub(crate) fn check_row(
         table::UPLOAD => upload(pass, view, &id(0)?, &AttachmentId(part(key, 16)?), value),
         table::REVISION => revision(pass, view, &id(0)?, RevisionRow::revision_of(key)?, value),
         table::EDIT => edit(pass, view, &id(0)?, value),
-        table::DESK..=table::CHANGE | table::MESSAGE_JOURNAL => {
+        table::DESK..=table::CHANGE | table::MESSAGE_JOURNAL | table::JOURNAL_ORDER => {
             super::desk::invariant::check_row(pass, view, key, value)
         }
         table::CHILD => parent::invariant::check_entry(pass, view, key),

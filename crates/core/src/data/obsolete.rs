@@ -21,7 +21,7 @@ const ATTACHMENT_KEY_BYTES: usize = 1 + size_of::<ConversationId>() + size_of::<
 
 /// Tables whose values never contain ciphertext, so overwriting one leaves nothing to purge. A table that is
 /// missing here costs a lookup for each write. One that is listed wrongly makes PURGED untrue.
-const TABLES_WITHOUT_CIPHERTEXT: [u8; 21] = [
+const TABLES_WITHOUT_CIPHERTEXT: [u8; 22] = [
     table::HEAD,
     table::MESSAGE_ID,
     table::KEY_SET,
@@ -41,6 +41,7 @@ const TABLES_WITHOUT_CIPHERTEXT: [u8; 21] = [
     table::ACTIVITY,
     table::CHANGE,
     table::MESSAGE_JOURNAL,
+    table::JOURNAL_ORDER,
     table::SPLIT,
     table::CHILD,
 ];

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use eunoe_types::{ConversationId, DecodeError, Fault, Kid, TimeMs, limits};
 
-use super::journal;
+use super::journal::{self, Journal};
 use super::listing::{Listing, activity_key};
 use super::query::IndexQuery;
 use crate::data::query::head;
@@ -78,11 +78,11 @@ impl IndexQuery for ActivityBefore {
 
     /// A conversation with journalled messages is listed at an earlier time, and its head has the true one. Usually it
     /// suffices to read the heads of all that may be new enough. If those are many, the journal names the newest.
-    fn read(&self, view: &dyn StateView, has_journal: bool) -> Result<Vec<Activity>, Fault> {
+    fn read(&self, view: &dyn StateView, journal: Option<Journal>) -> Result<Vec<Activity>, Fault> {
         let mut listed = self.listed_before(view, self.before)?;
-        if !has_journal {
+        let Some(journal) = journal else {
             return Ok(listed);
-        }
+        };
         let mut newest = Newest {
             found: BTreeSet::new(),
             wanted: self.rows.min(limits::PAGE_MAX),
@@ -93,7 +93,7 @@ impl IndexQuery for ActivityBefore {
             for row in &listed {
                 examined += 1;
                 if examined == newest.wanted + EXTRA_HEADS_MAX {
-                    journalled = Some(self.add_journalled(view, &row.id, &mut newest)?);
+                    journalled = Some(self.add_journalled(view, journal, &row.id, &mut newest)?);
                 }
                 let latest = match journalled {
                     Some(_) => row.time,
@@ -155,6 +155,7 @@ impl ActivityBefore {
     fn add_journalled(
         &self,
         view: &dyn StateView,
+        journal: Journal,
         any: &ConversationId,
         newest: &mut Newest,
     ) -> Result<Journalled, Fault> {
@@ -165,7 +166,7 @@ impl ActivityBefore {
         let agent = Some(self.owner).filter(|owner| *owner != tenant);
         let until = self.before.map_or(TimeMs(u64::MAX), |(time, _)| time);
         let mut seen = Journalled::new();
-        journal::visit_backward(view, &tenant, until, |row| {
+        journal::visit_backward(view, journal, &tenant, until, |row| {
             if newest.has_enough_from((row.newest(), ConversationId([u8::MAX; 16]))) {
                 return Ok(false);
             }

@@ -5,7 +5,7 @@ use std::collections::btree_map::Entry;
 
 use eunoe_types::{ConversationId, DecodeError, Fault, Kid, limits};
 
-use super::journal;
+use super::journal::{self, Journal};
 use super::listing::{Listing, change_key};
 use super::query::IndexQuery;
 use crate::{ScanRange, StateView, table};
@@ -32,7 +32,7 @@ pub(super) fn change(key: &[u8], value: &[u8]) -> Result<(u64, ConversationId), 
 impl IndexQuery for ChangesAfter {
     type Rows = Vec<(u64, ConversationId)>;
 
-    fn read(&self, view: &dyn StateView, has_journal: bool) -> Result<Self::Rows, Fault> {
+    fn read(&self, view: &dyn StateView, journal: Option<Journal>) -> Result<Self::Rows, Fault> {
         let wanted = self.rows.min(limits::PAGE_MAX);
         let rows = view.scan(&ScanRange {
             from: &change_key(&self.tenant, self.after.saturating_add(1)),
@@ -43,14 +43,14 @@ impl IndexQuery for ChangesAfter {
         })?;
         let listed = rows.iter().map(|(key, value)| change(key, value));
         let mut changes = listed.collect::<Result<Vec<_>, _>>()?;
-        if !has_journal {
+        let Some(journal) = journal else {
             return Ok(changes);
-        }
+        };
         // The latest number that was found for each conversation.
         let mut journalled = BTreeMap::new();
         // The number under which each is listed, unless it was purged.
         let mut listed_as = BTreeMap::new();
-        journal::visit_after(view, &self.tenant, self.after, |row| {
+        journal::visit_after(view, journal, &self.tenant, self.after, |row| {
             for (number, entry) in row.entries().filter(|(number, _)| *number > self.after) {
                 if changes.partition_point(|(listed, _)| *listed < number) + journalled.len() >= wanted {
                     return Ok(false);

@@ -4,7 +4,7 @@ use eunoe_types::{ConversationId, Kid};
 
 use super::activity::activity;
 use super::changes::change;
-use super::journal::{JournalRow, with_lag};
+use super::journal::{JournalRow, named_by, order_key, with_lag};
 use super::listing::{IndexRow, Listing, change_key};
 use super::row::DeskRow;
 use crate::data::row::HeadRow;
@@ -67,7 +67,12 @@ pub(in crate::data) fn check_row(
             let row = JournalRow::decode(key, value)?;
             let is_counted = index()?.is_some_and(|index| index.has_journal() && row.last <= index.changes);
             let is_bounded = row.entries().all(|(_, entry)| entry.time <= row.newest());
-            pass.expect(is_counted && is_bounded, Rule::ActivityListed);
+            let is_ordered = row_exists(view, &order_key(row.last))?;
+            pass.expect(is_counted && is_bounded && is_ordered, Rule::ActivityListed);
+        }
+        table::JOURNAL_ORDER => {
+            let key = named_by(key, value);
+            pass.expect(row_exists(view, &key)?, Rule::ActivityListed);
         }
         _ => return Err(Unchecked::Malformed),
     }

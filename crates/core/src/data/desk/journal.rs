@@ -20,7 +20,7 @@ const LAG_MAX_MS: u64 = 10 * 60_000;
 /// The changes of a group after which an entry is folded even earlier. It bounds what a query reads.
 const WINDOW: u64 = 65_536;
 /// The changes between two folds. Each fold may handle twice as many entries, so that it catches up.
-const FOLD_INTERVAL: u64 = 128;
+const FOLD_INTERVAL: u64 = 64;
 /// Maximum entries of a row.
 const ROW_ENTRIES_MAX: usize = 256;
 /// The rows that one scan reads.
@@ -28,16 +28,16 @@ const SCAN_ROWS: usize = 32;
 
 /// The state of a group's journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Journal {
+pub(in crate::data) struct Journal {
     /// The latest time of any entry so far.
     newest: TimeMs,
     /// The number of the last change before the last fold.
     folded_at: u64,
-    /// The next fold starts with the first tenant from this one on.
-    next_tenant: Kid,
+    /// The number of the last row that was folded. Scans start after it, so that they pass no deleted rows.
+    folded: u64,
 }
 
-fields! { Journal { newest, folded_at, next_tenant } }
+fields! { Journal { newest, folded_at, folded } }
 
 /// A conversation that got messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,6 +93,18 @@ fn key(tenant: &Kid, last: u64) -> Vec<u8> {
     table::key(table::MESSAGE_JOURNAL, &[tenant.as_bytes(), &last.to_be_bytes()])
 }
 
+pub(super) fn order_key(last: u64) -> Vec<u8> {
+    table::key(table::JOURNAL_ORDER, &[&last.to_be_bytes()])
+}
+
+/// Returns the key of the journal's row that a row of its order names.
+pub(super) fn named_by(order_key: &[u8], tenant: &[u8]) -> Vec<u8> {
+    table::key(
+        table::MESSAGE_JOURNAL,
+        &[tenant, order_key.get(1..).unwrap_or_default()],
+    )
+}
+
 impl JournalRow {
     pub(super) fn decode(key: &[u8], value: &[u8]) -> Result<Self, DecodeError> {
         let parts = key.get(1..).and_then(<[u8]>::split_first_chunk);
@@ -135,10 +147,12 @@ fn scan(view: &dyn StateView, from: &[u8], to: &[u8], backward: bool) -> Result<
 /// Visits a tenant's rows that end after the change `after`, the oldest first, until `visit` returns false.
 pub(super) fn visit_after(
     view: &dyn StateView,
+    journal: Journal,
     tenant: &Kid,
-    mut after: u64,
+    after: u64,
     mut visit: impl FnMut(&JournalRow) -> Result<bool, Fault>,
 ) -> Result<(), Fault> {
+    let mut after = after.max(journal.folded);
     loop {
         let rows = scan(
             view,
@@ -162,14 +176,13 @@ pub(super) fn visit_after(
 /// `until`.
 pub(super) fn visit_backward(
     view: &dyn StateView,
+    journal: Journal,
     tenant: &Kid,
     until: TimeMs,
     mut visit: impl FnMut(&JournalRow) -> Result<bool, Fault>,
 ) -> Result<(), Fault> {
-    // Without this bound, the last scan would pass all the deleted rows before the oldest.
-    let prefix = table::key(table::MESSAGE_JOURNAL, &[tenant.as_bytes()]);
     let oldest = view.scan(&ScanRange {
-        from: &prefix,
+        from: &key(tenant, journal.folded.saturating_add(1)),
         to: &key(tenant, u64::MAX),
         backward: false,
         rows_max: 1,
@@ -202,7 +215,7 @@ pub(in crate::data) fn start(txn: &mut Txn<'_>) -> Result<(), Fault> {
         index.journal = Some(Journal {
             newest: TimeMs(0),
             folded_at: index.changes,
-            next_tenant: Kid([0; 16]),
+            folded: index.changes,
         });
         txn.put(IndexRow::KEY.to_vec(), index.encode());
     }
@@ -233,11 +246,12 @@ impl Journal {
                     entries: entries.to_vec(),
                 };
                 txn.put(key(tenant, *changes), stored.encode());
+                txn.put(order_key(*changes), tenant.0.to_vec());
             }
         }
     }
 
-    /// Folds old rows into the index, if that is due. The tenants take turns, so that a quiet one's journal empties too.
+    /// Folds old rows into the index, if that is due.
     pub(super) fn fold(&mut self, txn: &mut Txn<'_>, changes: u64, shards: ShardRange) -> Result<(), Fault> {
         let since = changes - self.folded_at;
         if since < FOLD_INTERVAL {
@@ -245,29 +259,24 @@ impl Journal {
         }
         self.folded_at = changes;
         let mut budget = 2 * since;
-        let mut from = key(&self.next_tenant, 0);
         while budget > 0 {
-            budget -= 1;
-            let rows = scan(txn, &from, &[table::MESSAGE_JOURNAL + 1], false)?;
-            let Some(first) = rows.first() else {
-                self.next_tenant = Kid([0; 16]);
-                break;
-            };
-            let tenant = first.tenant;
-            self.next_tenant = tenant;
-            for row in rows.iter().take_while(|row| row.tenant == tenant) {
-                if changes - row.last < WINDOW && self.newest <= with_lag(row.newest()) {
-                    let next = u128::from_be_bytes(tenant.0).checked_add(1);
-                    self.next_tenant = Kid(next.unwrap_or(0).to_be_bytes());
-                    from = key(&tenant, u64::MAX);
-                    break;
+            let order = txn.scan_prefix(&[table::JOURNAL_ORDER], Some(&order_key(self.folded)), SCAN_ROWS)?;
+            for (order_key, tenant) in &order {
+                let key = named_by(order_key, tenant);
+                let value = txn
+                    .get(&key)?
+                    .ok_or_else(|| Fault::broken("a row of the journal is missing"))?;
+                let row = JournalRow::decode(&key, &value)?;
+                let is_due = changes - row.last >= WINDOW || self.newest > with_lag(row.newest());
+                if !is_due || budget == 0 {
+                    return Ok(());
                 }
-                fold_row(txn, row, shards)?;
-                from = key(&tenant, row.last);
+                fold_row(txn, &row, shards)?;
+                self.folded = row.last;
                 budget = budget.saturating_sub(row.stored.entries.len() as u64);
-                if budget == 0 {
-                    break;
-                }
+            }
+            if order.len() < SCAN_ROWS {
+                break;
             }
         }
         Ok(())
@@ -285,5 +294,6 @@ fn fold_row(txn: &mut Txn<'_>, row: &JournalRow, shards: ShardRange) -> Result<(
         }
     }
     txn.delete(key(&row.tenant, row.last));
+    txn.delete(order_key(row.last));
     Ok(())
 }

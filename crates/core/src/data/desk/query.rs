@@ -2,6 +2,7 @@
 
 use eunoe_types::{ConversationId, Fault};
 
+use super::journal::Journal;
 use super::listing::IndexRow;
 use super::row::DeskRow;
 use crate::StateView;
@@ -34,9 +35,9 @@ pub(in crate::data) trait IndexQuery {
     type Rows;
 
     /// Without a journal, it must read exactly the rows that release 0.3.0 reads.
-    fn read(&self, view: &dyn StateView, has_journal: bool) -> Result<Self::Rows, Fault>;
+    fn read(&self, view: &dyn StateView, journal: Option<Journal>) -> Result<Self::Rows, Fault>;
 }
 
-pub(in crate::data) fn has_journal(view: &dyn StateView) -> Result<bool, Fault> {
-    Ok(IndexRow::read(view)?.is_some_and(|index| index.has_journal()))
+pub(in crate::data) fn journal(view: &dyn StateView) -> Result<Option<Journal>, Fault> {
+    Ok(IndexRow::read(view)?.and_then(|index| index.journal))
 }

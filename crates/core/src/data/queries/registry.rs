@@ -14,7 +14,7 @@ use super::{
 use crate::StateView;
 use crate::data::desk::activity::{Activity, ActivityBefore};
 use crate::data::desk::changes::ChangesAfter;
-use crate::data::desk::query::{DeskOf, IndexQuery, IndexStatus, has_journal};
+use crate::data::desk::query::{DeskOf, IndexQuery, IndexStatus, journal};
 use crate::data::desk::route::RouteOf;
 use crate::encoding::{Field, fields};
 
@@ -60,14 +60,14 @@ macro_rules! registry {
             type Answer = $rows;
 
             fn run(&self, view: &dyn StateView) -> Result<$rows, Fault> {
-                self.read(view, has_journal(view)?)
+                self.read(view, journal(view)?)
             }
         })*
 
         fn run_next(d: &mut Decoder<'_>, view: &dyn StateView, recorder: &Recorder<'_>) -> Result<(), AnswerError> {
             match d.u8()? {
                 $($tag => Ok($type::take(d)?.run(recorder).map(drop)?),)*
-                $($index_tag => Ok($index_type::take(d)?.read(recorder, has_journal(view)?).map(drop)?),)*
+                $($index_tag => Ok($index_type::take(d)?.read(recorder, journal(view)?).map(drop)?),)*
                 unknown => Err(DecodeError::UnknownTag(unknown).into()),
             }
         }

@@ -161,7 +161,7 @@ fn last_change(rows: &Rows) -> u64 {
 }
 
 #[test]
-fn two_hundred_appends_write_three_rows_each_and_two_more() {
+fn two_hundred_appends_write_three_rows_each_and_three_more() {
     let mut twins = Twins::new(0);
     twins.apply(&Vec::from_iter(
         (0..200).map(|number| create_in(TENANT, id(number))),
@@ -175,7 +175,7 @@ fn two_hundred_appends_write_three_rows_each_and_two_more() {
             .expect("applies");
         txn.into_changes().len()
     };
-    assert_eq!(written(&twins.journalled), 3 * 200 + 2);
+    assert_eq!(written(&twins.journalled), 3 * 200 + 3);
     assert_eq!(written(&twins.current), 10 * 200 + 1);
 }
 

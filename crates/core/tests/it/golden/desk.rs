@@ -183,9 +183,9 @@ fn the_journal_of_messages_matches_golden_bytes() {
     ];
     let mut rows = Rows::default();
     run(&DataMachine, &mut rows, &generate::commands(&operations), 1);
-    rows.0.retain(|key, _| [0x9c, 0x9d, 0xb3].contains(&key[0]));
+    rows.0.retain(|key, _| [0x9c, 0x9d, 0xb3, 0xb5].contains(&key[0]));
     let golden = [
-        ("9c", "010301ac020000000000000000000000000000000000"),
+        ("9c", "010301ac020000"),
         (
             "9d11111111111111111111111111111111",
             "013131313131313131313131313131313101c801c801020121212121212121212121212121212121808080802002",
@@ -194,6 +194,7 @@ fn the_journal_of_messages_matches_golden_bytes() {
             "b3313131313131313131313131313131310000000000000003",
             "0100ac020111111111111111111111111111111111ac028080808020",
         ),
+        ("b50000000000000003", "31313131313131313131313131313131"),
     ];
     assert_golden(&golden, &rows_of(&rows));
     assert_eq!(data::encode_operation(&Operation::StartJournal), [37]);
