@@ -12,7 +12,7 @@ use eunoe_chat::storage::content::PartContent;
 use eunoe_chat::storage::encrypted::EncryptedPage;
 use eunoe_chat::storage::naming::marker_name;
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::data::{MessagesFrom, OlderMessages, Page, ParticipantKind, RouteOf, Start, Viewer};
+use eunoe_core::data::{MessageAt, MessageRef, OlderMessages, Page, ParticipantKind, RouteAndLast, Viewer};
 use eunoe_proto::record::ReadMarker;
 use eunoe_types::{ConversationId, Seq, TimeMs, content_type};
 
@@ -227,20 +227,29 @@ impl DeskService {
         })
     }
 
-    /// Reads a conversation's newest message without a scan. `None` if the conversation has no route.
+    /// Reads a conversation's newest message without a scan. `None` if it has none, or no route. A note is not marked as
+    /// one, because it changes the route.
     pub(crate) async fn newest(&self, id: ConversationId) -> ApiResult<Option<Newest>> {
-        let message = MessagesFrom {
-            id,
-            viewer: Viewer::TENANT,
-            start: Start::End,
-            backward: true,
-            limit: page_size::limit(1),
+        let group = self.context.groups.of(&id);
+        let last = group.ask(RouteAndLast(id)).await?;
+        let Some(((route, seq, row), cached)) = last.zip(self.conversations.cached(&id).await?) else {
+            return Ok(None);
         };
-        let (route, answer) = self.context.groups.of(&id).ask((RouteOf(id), message)).await?;
-        Ok(route.map(|route| Newest {
+        let page = match cached.page_of(seq, &row) {
+            Some(page) => page,
+            None => {
+                let query = MessageAt {
+                    id,
+                    viewer: Viewer::TENANT,
+                    message: MessageRef::Seq(seq),
+                };
+                group.ask(query).await.inspect(|page| cached.remember(page))?
+            }
+        };
+        Ok(Some(Newest {
             revised: route.revised,
-            seq: answer.head,
-            page: answer.page,
+            seq,
+            page,
             decryption: SharedDecryption::default(),
         }))
     }

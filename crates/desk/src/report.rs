@@ -6,7 +6,7 @@ use eunoe_chat::call::caller::Reader;
 use eunoe_chat::ledger::capture::Reading;
 use eunoe_chat::storage::reach::Reach;
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::data::ParticipantKind;
+use eunoe_core::data::{ParticipantKind, Viewer};
 use eunoe_proto::desk::Head;
 use eunoe_types::{ConversationId, Kid, Seq};
 use tokio::sync::OnceCell;
@@ -56,6 +56,8 @@ impl InboxChanges {
 struct Sent {
     /// See [`Route::revised`](eunoe_core::data::Route::revised). It is no later than what was sent.
     revised: u64,
+    /// The reader's place in it. Only a change of the route or of the reader's keys changes that.
+    viewer: Viewer,
     head: Seq,
     unread: Unread,
     /// The assignee's key, if the filter names them.
@@ -75,6 +77,8 @@ pub(crate) struct Reporter {
     /// The conversations that were reported to an agent as removed. Repeating that would reveal their activity.
     dropped: HashSet<ConversationId>,
     sent: BTreeMap<ConversationId, Sent>,
+    /// All keys of an agent and of those linked to them, and the waiting ones, for which `sent` holds.
+    reader_keys: (Vec<Kid>, Vec<Kid>),
 }
 
 impl Reporter {
@@ -83,6 +87,7 @@ impl Reporter {
             wants_updates,
             dropped: HashSet::new(),
             sent: BTreeMap::new(),
+            reader_keys: Default::default(),
         }
     }
 
@@ -109,6 +114,22 @@ impl Reporter {
         let keys = desk.gate.resolve(&tenant, name, Reach::Named)?.all();
         // The conversations of an erased assignee are still to be removed.
         Ok(Some(keys).filter(|keys| !keys.is_empty() || inbox.reader != Reader::Tenant))
+    }
+
+    /// Forgets the reader's places if their keys in use or their waiting ones have changed. Call it after the barrier of
+    /// each response, before the first change.
+    pub(crate) async fn check_reader(&mut self, desk: &DeskService, inbox: &Inbox) -> ApiResult<()> {
+        let (Reader::Participant(name) | Reader::Visitor(name)) = &inbox.reader else {
+            return Ok(());
+        };
+        let tenant = desk.context.known_tenant(&inbox.tenant_id).await?;
+        let keys = desk.gate.resolve(&tenant, name, Reach::Linked)?;
+        let keys = (keys.all(), keys.waiting().to_vec());
+        if keys != self.reader_keys {
+            self.reader_keys = keys;
+            self.forget_all();
+        }
+        Ok(())
     }
 
     /// Adds a change to a response. `newest` may be shared with other streams.
@@ -150,6 +171,7 @@ impl Reporter {
             if let Some(route) = change.route {
                 let sent = Sent {
                     revised: route.revised,
+                    viewer: shown.access.read.viewer(),
                     head: shown.conversation.head,
                     unread: latest.unread,
                     named: shown.named,
@@ -205,7 +227,7 @@ impl Reporter {
     }
 }
 
-/// Checks the reader again. The filter still matches, because only a message was added.
+/// Passes the policy gate again. The filter still matches, because only a message was added.
 async fn update(
     desk: &DeskService,
     inbox: &Inbox,
@@ -213,11 +235,15 @@ async fn update(
     one_more: OneMore<'_>,
 ) -> ApiResult<Option<InboxUpdate>> {
     let tenant = desk.context.known_tenant(&inbox.tenant_id).await?;
-    let read = desk
-        .admitted(&tenant, &inbox.reader, &id, &inbox.filter.purpose)
-        .await?;
+    let Some(cached) = desk.in_use(&tenant, &id).await? else {
+        return Ok(None);
+    };
     drop(tenant);
-    let Some(read) = read.filter(|read| !read.viewer().is_visitor) else {
+    let Some(read) = desk
+        .gate
+        .read_as(one_more.sent.viewer, cached, &inbox.filter.purpose)
+        .await?
+    else {
         return Ok(None);
     };
     if let Some(kid) = one_more.sent.named

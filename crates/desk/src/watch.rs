@@ -250,6 +250,9 @@ impl Watch {
             && changes.entries.len() < BATCH
         {
             if may_concern(change, staff.as_deref()) && !was_reported(desk, &self.reported, change) {
+                if examined == 0 {
+                    reporter.check_reader(desk, inbox).await?;
+                }
                 let own = OnceCell::new();
                 let newest = shared.as_ref().map_or(&own, |all| &all[progress.next]);
                 reporter.report(desk, inbox, change, newest, &mut changes).await?;

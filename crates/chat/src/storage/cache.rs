@@ -8,12 +8,12 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::{DataGroup, Groups};
 use eunoe_core::data::{
-    Appended, ConversationOf, FirstVisitor, ParticipantKind, ParticipantRow, ParticipantsOf, Profile, Query,
-    RecentKeySets,
+    Appended, ConversationOf, FirstVisitor, MessageRow, Page, ParticipantKind, ParticipantRow,
+    ParticipantsOf, Profile, Query, RecentKeySets,
 };
 use eunoe_crypto::KeyRefs;
 use eunoe_keyring::{ScanCache, Tenant};
-use eunoe_types::{ConversationId, Kid, RetentionClass, TimeMs};
+use eunoe_types::{ConversationId, Kid, RetentionClass, Seq, TimeMs};
 
 use super::naming::ConversationName;
 use super::recent_rows::RecentRows;
@@ -140,6 +140,16 @@ impl CachedConversation {
 
     pub(crate) fn recent_rows(&self) -> MutexGuard<'_, RecentRows> {
         self.recent_rows.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Builds the page of one message, if the rows that it refers to are remembered.
+    pub fn page_of(&self, seq: Seq, row: &MessageRow) -> Option<Page> {
+        self.recent_rows().page(seq, row)
+    }
+
+    /// Remembers the rows that the last message of a page refers to.
+    pub fn remember(&self, page: &Page) {
+        self.recent_rows().remember(page);
     }
 
     /// Caches the numbers in an append reply.

@@ -175,5 +175,29 @@ fn an_inbox_that_is_kept_from_a_watch_equals_a_listing() {
         assert_eq!(all[4].entries[&anna].unread, 100);
         let got_updates = all.each_ref().map(|kept| kept.updates > 0);
         assert_eq!(got_updates, [false, true, true, true, true, false]);
+
+        // An agent who is removed or erased gets no later message, although their stream remembers the conversation.
+        for (agent, change) in [
+            ("uma", "conversation remove --ref anna uma"),
+            ("vic", "subject erase vic"),
+        ] {
+            tenant
+                .run(&format!("conversation assign --ref anna {agent}"))
+                .await;
+            let mut own = Kept::start(agent, tenant.client_of("agent", agent).await, "", true).await;
+            while own.updates == 0 {
+                platform.append(message(&anna, "anna", "before")).await.unwrap();
+                own.assert_current("the assignment").await;
+            }
+            tenant.run(change).await;
+            platform.append(message(&anna, "anna", "after")).await.unwrap();
+            while let Ok(Some(Ok(response))) = tokio::time::timeout(SILENCE, Box::pin(own.watch.next())).await
+            {
+                assert!(
+                    response.entries.is_empty() && response.updates.is_empty(),
+                    "{change}"
+                );
+            }
+        }
     });
 }

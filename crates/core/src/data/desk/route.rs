@@ -1,10 +1,12 @@
 //! Tells a watch whom a conversation's change may concern, and whether it only got messages.
 
-use eunoe_types::{ConversationId, Fault, Kid};
+use eunoe_types::{ConversationId, Fault, Kid, Seq};
 
 use super::listing::Listing;
 use crate::StateView;
 use crate::data::queries::Query;
+use crate::data::query::{head, message};
+use crate::data::row::MessageRow;
 use crate::encoding::fields;
 
 /// A Bloom filter of the keys of those who ever took part in a conversation as staff.
@@ -49,5 +51,20 @@ impl Query for RouteOf {
 
     fn run(&self, view: &dyn StateView) -> Result<Option<Route>, Fault> {
         Ok(Listing::read(view, &self.0)?.and_then(|listing| listing.route))
+    }
+}
+
+/// Asks for a conversation's route and its last message, without the rows that the message refers to. It needs the same
+/// capability as [`RouteOf`].
+pub struct RouteAndLast(pub ConversationId);
+
+impl Query for RouteAndLast {
+    type Answer = Option<(Route, Seq, MessageRow)>;
+
+    fn run(&self, view: &dyn StateView) -> Result<Self::Answer, Fault> {
+        let Some((route, head)) = RouteOf(self.0).run(view)?.zip(head(view, &self.0)?) else {
+            return Ok(None);
+        };
+        Ok(message(view, &self.0, head.last_seq)?.map(|row| (route, head.last_seq, row)))
     }
 }

@@ -15,7 +15,7 @@ use crate::StateView;
 use crate::data::desk::activity::{Activity, ActivityBefore};
 use crate::data::desk::changes::ChangesAfter;
 use crate::data::desk::query::{DeskOf, IndexQuery, IndexStatus, journal};
-use crate::data::desk::route::RouteOf;
+use crate::data::desk::route::{RouteAndLast, RouteOf};
 use crate::encoding::{Field, fields};
 
 /// Maximum parts of one query.
@@ -107,6 +107,7 @@ registry! {
     32 ThreadFrom { page, root }
     33 ParentRefusal { id, parent, purpose, is_private }
     34 RouteOf { 0 }
+    35 RouteAndLast { 0 }
     of_index:
     25 ActivityBefore -> Vec<Activity> { owner, before, rows }
     26 ChangesAfter -> Vec<(u64, ConversationId)> { tenant, after, rows }

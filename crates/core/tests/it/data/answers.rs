@@ -167,7 +167,7 @@ proptest! {
         let mut rows = Rows::default();
         run(&DataMachine, &mut rows, &commands(&operations), 8);
         all_queries(id, kid, number, flag, &mut Compare(&rows, at, bits));
-        Compare(&rows, at, bits).check(RouteOf(id));
+        Compare(&rows, at, bits).check((RouteOf(id), data::RouteAndLast(id)));
     }
 }
 
