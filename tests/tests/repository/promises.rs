@@ -6,7 +6,7 @@ use eunoe_tests::workspace_root;
 
 const PAGE: &str = "docs/contributing/testing.md";
 const HEADER: &str = "| Promise | Tests of real processes in every run |";
-const PROMISES: usize = 16;
+const PROMISES: usize = 17;
 
 /// Whether a black-box test with this path exists and is not ignored.
 fn always_runs(test: &str) -> bool {
