@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use eunoe_tests::cluster::{Cluster, Setup, programs};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::process::Command;
 
@@ -113,6 +113,21 @@ impl ReleasedData {
         ]
     }
 
+    /// Compares a result of [`Self::read`] with the release's. The erased conversation may have lost its rows by now,
+    /// which leaves exactly its positions.
+    fn assert_unchanged(&self, read: &[Vec<Value>]) {
+        let mut expected = self.expected.clone();
+        if read[1] != expected[1] {
+            let last = expected[1].last().unwrap()["time_ms"].clone();
+            for (seq, message) in (1u64..).zip(&mut expected[1]) {
+                let id = format!("{}{seq:016x}", &self.erased_id[..16]);
+                *message =
+                    json!({"from": "visitor", "id": id, "seq": seq, "state": "ERASED", "time_ms": last});
+            }
+        }
+        assert_eq!(read, expected);
+    }
+
     /// Checks the files of these stopped nodes, starts this build on them, and compares what each returns.
     pub(super) async fn open_directories(&mut self, nodes: &[u64]) {
         let [old, new] = Cli::both(self.release, &self.cluster);
@@ -124,7 +139,7 @@ impl ReleasedData {
         run_from_now_on(&self.directory.path().join("eunoed"), &programs::eunoed());
         self.cluster.restart(nodes).await;
         for node in nodes {
-            assert_eq!(self.read(&old, &format!("--node {node}")).await, self.expected);
+            self.assert_unchanged(&self.read(&old, &format!("--node {node}")).await);
         }
     }
 
@@ -166,7 +181,7 @@ impl ReleasedData {
         node.client(&self.cluster, "platform", "demo").await;
         let [old, _] = Cli::both(self.release, &self.cluster);
         let endpoint = format!("--endpoint {}", node.endpoint());
-        assert_eq!(self.read(&old, &endpoint).await, self.expected);
+        self.assert_unchanged(&self.read(&old, &endpoint).await);
         node
     }
 }
