@@ -21,7 +21,7 @@ class Desk(Base):
     ) -> InboxWatch:
         """Follows an inbox from a position, or from the time of this call. To miss nothing, list it afterwards.
 
-        With `updates`, a conversation that only got messages since the watch sent its entry is in a response's `updates`.
+        With `updates`, an entry that the watch has sent is only updated if its conversation just got a message.
         """
         client = as_one_person(self)
         if not position:
