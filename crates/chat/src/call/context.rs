@@ -74,10 +74,11 @@ impl CallContext {
 
     /// Returns a tenant that has keys. A tenant without keys has no conversation to read or append to.
     pub async fn known_tenant(&self, id: &TenantId) -> ApiResult<Arc<Tenant>> {
-        if let Some(tenant) = self.keys.known_tenant(id)? {
+        let known = self.keys.known_tenant(id)?;
+        if let Some(tenant) = known.filter(|tenant| !self.keys.is_fenced(&tenant.key().kid())) {
             return Ok(tenant);
         }
-        // Another node may have just created its keys.
+        // Another node may have just created its keys, also after an erasure.
         self.keys.barrier().await?;
         let tenant = self.keys.known_tenant(id)?;
         tenant.ok_or_else(|| {

@@ -331,10 +331,33 @@ impl ChatService {
     /// Finds a tenant's conversation, and passes both barriers.
     async fn locate(
         &self,
-        tenant: &TenantId,
+        tenant_id: &TenantId,
         reader: &Reader,
         name: &ConversationName,
     ) -> ApiResult<(Arc<Tenant>, Arc<CachedConversation>)> {
+        let (mut tenant, mut id) = self.resolve(tenant_id, reader, name).await?;
+        self.context.barriers(&id).await?;
+        if matches!(name, ConversationName::ExternalRef(_)) && self.context.keys.is_fenced(&id.kid()) {
+            // The barrier may have brought both the erasure and the reference's next conversation.
+            let erased = id;
+            (tenant, id) = self.resolve(tenant_id, reader, name).await?;
+            if id != erased {
+                self.context.barriers(&id).await?;
+            }
+        }
+        let cached = self
+            .conversations
+            .conversation(&tenant, &id, "conversation")
+            .await?;
+        Ok((tenant, cached))
+    }
+
+    async fn resolve(
+        &self,
+        tenant: &TenantId,
+        reader: &Reader,
+        name: &ConversationName,
+    ) -> ApiResult<(Arc<Tenant>, ConversationId)> {
         let tenant = self.context.known_tenant(tenant).await?;
         let id = self
             .conversations
@@ -349,12 +372,7 @@ impl ChatService {
                     ..error
                 },
             })?;
-        self.context.barriers(&id).await?;
-        let cached = self
-            .conversations
-            .conversation(&tenant, &id, "conversation")
-            .await?;
-        Ok((tenant, cached))
+        Ok((tenant, id))
     }
 }
 

@@ -260,11 +260,14 @@ impl ConversationCache {
             ConversationName::Id(id) => return Ok(*id),
             ConversationName::ExternalRef(reference) => by_external_ref(reference),
         };
-        if let Some(id) = self.context.keys.known_conversation(tenant, &reference)? {
+        let keys = &self.context.keys;
+        let known = keys.known_conversation(tenant, &reference)?;
+        if let Some(id) = known.filter(|id| !keys.is_fenced(&id.kid())) {
             return Ok(id);
         }
-        self.context.keys.barrier().await?;
-        let id = self.context.keys.known_conversation(tenant, &reference)?;
+        // Another node may have just given the reference to a new conversation, also after an erasure.
+        keys.barrier().await?;
+        let id = keys.known_conversation(tenant, &reference)?;
         id.ok_or_else(|| conversation_not_found("conversation.external_ref"))
     }
 }

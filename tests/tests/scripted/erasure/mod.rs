@@ -2,4 +2,5 @@
 
 mod brake;
 mod placeholders;
+mod reused_names;
 mod scope;
