@@ -23,6 +23,47 @@ fn notes_and_removals_limit_access() {
     });
 }
 
+#[test]
+fn a_visitor_hears_nothing_of_a_person_whom_only_a_note_is_about() {
+    run(async |cluster| {
+        let tenant = Tenant::with_policy(cluster, "unseen").await;
+        tenant.chat("anna").await;
+        let id = string(&tenant.run("conversation show --ref anna").await, "id");
+        let platform = cluster.client(tenant.name).await;
+        let append = async |about: &str, private: bool| {
+            let agent = input::participant(ParticipantKind::Agent, "ida");
+            let mut message = input::text_message(&id, agent, "support", "text");
+            message.parts[0].about = vec![about.to_owned()];
+            message.private = private;
+            platform.append(message).await.unwrap();
+        };
+        append("bert", true).await;
+        append("carl", true).await;
+        // It shares its key set with the note before it.
+        append("carl", false).await;
+        let visitor = tenant.client_of("subject", "anna").await;
+        let mut tail = caught_up(&visitor, "anna", "support", 2).await;
+        append("dora", true).await;
+        append("emil", false).await;
+        assert!(matches!(next_event(&mut tail).await, Ok(TailEvent::Message(_))));
+
+        for unseen in ["bert", "dora"] {
+            let restrict = format!("subject restrict {unseen}");
+            tenant.run(&restrict).await;
+            tenant.run(&format!("subject lift {unseen} --informed")).await;
+            tenant.run(&format!("subject erase {unseen}")).await;
+            tenant.append("anna", "support", "next").await;
+            let event = next_event(&mut tail).await;
+            assert!(matches!(event, Ok(TailEvent::Message(_))), "{unseen}");
+        }
+        for seen in ["emil", "carl"] {
+            tenant.run(&format!("subject erase {seen}")).await;
+            let event = next_event(&mut tail).await;
+            assert!(matches!(event, Ok(TailEvent::Erased)), "{seen}");
+        }
+    });
+}
+
 async fn a_visitor_gets_no_note(tenant: &Tenant<'_>) {
     open(tenant, "anna", "question").await;
     tenant.run("conversation assign --ref anna ida").await;

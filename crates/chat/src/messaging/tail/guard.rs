@@ -18,6 +18,7 @@ use super::hub::Hub;
 use super::inbox::Signal;
 use super::known_keys::KnownKeys;
 use super::live::LiveMessage;
+use super::shown_keys::ShownKeys;
 use crate::call::caller::Caller;
 use crate::cipher::decrypt::MessageView;
 use crate::gate::permit;
@@ -75,6 +76,8 @@ pub(super) struct Watched {
     pub(super) chat: Arc<ChatService>,
     pub(super) read: PermittedRead,
     pub(super) keys: Arc<KnownKeys>,
+    /// The part of them that concerns a visitor. `None` if all do.
+    shown: Option<ShownKeys>,
     /// Whether content was withheld or fenced at the start. Any change of its rules then ends the stream.
     pub(super) has_placeholders: bool,
     /// The control group's applied index at the start.
@@ -130,6 +133,7 @@ impl Watched {
                 chat,
                 read,
                 keys,
+                shown: None,
                 has_placeholders: false,
                 since,
             },
@@ -154,6 +158,39 @@ impl Watched {
             }
             tokio::task::coop::consume_budget().await;
         }
+    }
+
+    /// Ignores the keys that only private notes use from now on. `public_sets` is the number of the conversation's key
+    /// sets at a time when it had no note.
+    pub(super) async fn ignore_notes(&mut self, public_sets: Option<u32>) -> ApiResult<()> {
+        let known = self.keys.kids();
+        self.shown = match public_sets == Some(self.keys.key_sets()) {
+            _ if self.keys.is_incomplete() => None,
+            true => Some(ShownKeys::all_of(known)),
+            false => {
+                let id = self.conversation().id;
+                let group = self.chat.context.groups.of(&id);
+                Box::pin(ShownKeys::read(group, id, self.read.viewer())).await?
+            }
+        };
+        Ok(())
+    }
+
+    fn is_shown(&self, kid: &Kid) -> bool {
+        let shown = self.shown.as_ref();
+        shown.is_none_or(|shown| shown.contains(kid) || self.keys.is_participant(kid))
+    }
+
+    /// Returns the known keys that concern the reader.
+    pub(super) fn kids(&self) -> Vec<Kid> {
+        let mut kids = self.keys.kids();
+        kids.retain(|kid| self.is_shown(kid));
+        kids
+    }
+
+    /// Whether what the reader sees uses a key, or may use it.
+    fn may_use(&self, kid: &Kid) -> bool {
+        self.keys.may_use(kid) && self.is_shown(kid)
     }
 
     /// Makes the policy check follow a visitor who is among the known keys.
@@ -228,7 +265,7 @@ impl Watched {
         let control = self.chat.context.groups.control();
         let is_affected = match control.with_view(|view| control::rule_changes(view, before))?? {
             Some(mut owners) => {
-                owners.retain(|kid| *kid == self.conversation().tenant() || self.keys.may_use(kid));
+                owners.retain(|kid| *kid == self.conversation().tenant() || self.may_use(kid));
                 self.any_withholds(owners, 0)?
             }
             None => self.withheld_after(0)?,
@@ -247,16 +284,13 @@ impl Watched {
             return Ok(false);
         }
         let rules = self.chat.gate.rules(self.conversation().tenant())?;
-        for kid in self.keys.kids() {
+        for kid in self.kids() {
             let status = self.chat.gate.status(&rules, kid)?;
             if status.is_some_and(|it| it.written.index > self.since && !it.status.person.is_empty()) {
                 let linked = Reach::Linked
                     .of(&self.chat.context.groups, &[kid])?
                     .without_waiting(Waiting::NotServed);
-                if linked
-                    .iter()
-                    .any(|other| *other != kid && self.keys.may_use(other))
-                {
+                if linked.iter().any(|other| *other != kid && self.may_use(other)) {
                     return Ok(true);
                 }
             }
@@ -299,7 +333,7 @@ impl Watched {
 
     /// Like [`Self::any_withholds`], for all people of the conversation. True if they cannot be listed.
     fn any_key_withholds(&self, control_index: u64) -> ApiResult<bool> {
-        let kids = self.keys.kids().into_iter().chain([self.conversation().tenant()]);
+        let kids = self.kids().into_iter().chain([self.conversation().tenant()]);
         Ok(self.keys.is_incomplete() || self.any_withholds(kids, control_index)?)
     }
 
@@ -316,6 +350,9 @@ impl Watched {
             .ledger
             .visit_conversation(tenant, caller, &self.read)
             .await?;
+        if let Some(shown) = &self.shown {
+            shown.add(&page);
+        }
         self.check_purpose()?;
         let page = self.chat.gate.permit_page(&self.read, page)?;
         self.chat
@@ -351,7 +388,7 @@ impl Watched {
             let common_keys = self.common_keys();
             if fences
                 .iter()
-                .any(|fence| common_keys.contains(&fence.kid) || self.keys.may_use(&fence.kid))
+                .any(|fence| common_keys.contains(&fence.kid) || self.may_use(&fence.kid))
             {
                 return Ok(true);
             }
@@ -368,7 +405,7 @@ impl Watched {
 
     /// Returns the conversation's keys that are fenced now.
     pub(super) fn fenced_keys(&self) -> Vec<Kid> {
-        let all = self.keys.kids().into_iter().chain(self.common_keys());
+        let all = self.kids().into_iter().chain(self.common_keys());
         all.filter(|kid| self.chat.context.keys.is_fenced(kid)).collect()
     }
 
@@ -396,7 +433,7 @@ impl Watched {
         if self.keys.is_incomplete() {
             return Ok(true);
         }
-        let mut kids = self.keys.kids();
+        let mut kids = self.kids();
         kids.extend(self.common_keys());
         let control = self.chat.context.groups.control();
         Ok(control.with_view(|view| {

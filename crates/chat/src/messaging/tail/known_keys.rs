@@ -1,6 +1,7 @@
 //! The keys of a conversation that a stream serves. A fence is checked against them synchronously, so the check reads
 //! no data group. They grow with each answer, before anything of that answer is decrypted.
 
+use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use eunoe_core::data::{ConversationKeys, KeyCounts, KeysAfter, ParticipantKind};
@@ -18,6 +19,7 @@ struct Keys {
     counts: KeyCounts,
     /// Sorted.
     kids: Vec<Kid>,
+    participants: BTreeSet<Kid>,
     is_incomplete: bool,
     first_visitor: Option<Kid>,
 }
@@ -43,6 +45,8 @@ impl KnownKeys {
             .iter()
             .find(|(_, kind)| *kind == ParticipantKind::Visitor);
         keys.first_visitor = keys.first_visitor.or(visitor.map(|(kid, _)| *kid));
+        keys.participants
+            .extend(answer.participants.iter().map(|(kid, _)| *kid));
         let refs = answer.key_sets.iter().flat_map(|set| set.refs.as_slice());
         let refs = refs.filter(|key| !matches!(key.kind, KeyKind::Tenant | KeyKind::Conv));
         for kid in answer
@@ -72,6 +76,15 @@ impl KnownKeys {
     /// Returns the keys that are kept.
     pub(super) fn kids(&self) -> Vec<Kid> {
         self.lock().kids.clone()
+    }
+
+    pub(super) fn is_participant(&self, kid: &Kid) -> bool {
+        self.lock().participants.contains(kid)
+    }
+
+    /// Returns the number of the conversation's key sets that are known.
+    pub(super) fn key_sets(&self) -> u32 {
+        self.lock().counts.key_sets
     }
 
     /// Whether it has more keys than are kept.

@@ -16,6 +16,7 @@ mod outbox;
 pub(crate) mod presence;
 mod reads;
 pub(crate) mod screen;
+mod shown_keys;
 pub(crate) mod subscription;
 mod typing;
 mod visibility;

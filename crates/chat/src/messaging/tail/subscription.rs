@@ -156,6 +156,8 @@ impl Subscriber {
             .of(&conversation)
             .ask((HeadOf(conversation), DeskOf(conversation)))
             .await?;
+        let public_sets = head.as_ref().map(|head| head.key_sets);
+        let public_sets = public_sets.filter(|_| desk.notes.is_empty());
         let sight = Sight { desk, viewer };
         let revisions = head.as_ref().map_or(0, |head| head.revisions);
         let head = sight.shown(head.map_or(Seq(0), |head| head.last_seq));
@@ -168,6 +170,9 @@ impl Subscriber {
         )?;
         let (mut watched, checked) = Watched::start(Arc::clone(chat), read, Arc::clone(&listener.keys))?;
         watched.learn_all(|answer| listener.learn(answer)).await?;
+        if viewer.is_visitor {
+            watched.ignore_notes(public_sets).await?;
+        }
         // The screen may have passed a fence before the hub knew its key.
         signal.recheck();
         watched.has_placeholders = watched.hides_any()? && chat.reports_restorations()?;

@@ -25,7 +25,7 @@ impl Watched {
     /// Returns whether what the holder of a position could read may be erased or withheld now. The position must be
     /// younger than the journal.
     pub(super) fn hidden_after(&self, at: Position) -> ApiResult<bool> {
-        let people = self.keys.kids().into_iter().chain([self.conversation().tenant()]);
+        let people = self.kids().into_iter().chain([self.conversation().tenant()]);
         Ok(self.any_withholds(people, at.control_index)?
             || self.key_changed_after(at.control_index, |state| state != KeyState::Active)?)
     }
@@ -35,7 +35,7 @@ impl Watched {
     pub(super) fn rules_changed_after(&self, control_index: u64) -> ApiResult<bool> {
         let gate = &self.chat.gate;
         let rules = gate.rules(self.conversation().tenant())?;
-        for kid in self.keys.kids() {
+        for kid in self.kids() {
             if gate
                 .status(&rules, kid)?
                 .is_some_and(|it| it.written.index > control_index)
@@ -59,7 +59,7 @@ impl Watched {
                     !control::visibility_changes(view, &self.conversation().tenant(), after, 1)?.is_empty(),
                 );
             }
-            for kid in self.keys.kids().into_iter().chain(self.common_keys()) {
+            for kid in self.kids().into_iter().chain(self.common_keys()) {
                 if control::last_visibility_change(view, &kid)? > index
                     && control::key_state(view, &kid)?.is_some_and(|key| matches(key.state))
                 {
