@@ -19,6 +19,10 @@ const DETAILS_LEFT_OUT: Warning = (
     "detail_purposes",
     "has labels, fields or a title that may be left out; they need upgraded nodes, and a permitted purpose that has never ended for the person",
 );
+const CLOSED_NOW: Warning = (
+    "closed_at",
+    "is closed as of now, because its own time would erase it soon and the tenant's budget of erasures is spent",
+);
 const UNKNOWN_PERSON: Warning = (
     "links",
     "is already stored and links to an unknown person, who may have been erased; otherwise run `eunoe subject link`",
@@ -122,9 +126,16 @@ impl Ending {
             client.remove_participant(request).await?;
         }
         if self.is_closing {
-            client
-                .close_conversation_at(name, &self.purpose, self.close_time)
-                .await?;
+            match client
+                .close_conversation_at(name.clone(), &self.purpose, self.close_time)
+                .await
+            {
+                Err(error) if error.reason == "BUDGET_SPENT" => {
+                    client.close_conversation(name, &self.purpose).await?;
+                    warnings.push(CLOSED_NOW);
+                }
+                closed => drop(closed?),
+            }
         }
         Ok((self.is_closing, warnings))
     }

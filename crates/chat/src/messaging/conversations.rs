@@ -23,6 +23,7 @@ use crate::gate::permit::{Involvement, is_permitted};
 use crate::gate::permitted::Permitted;
 use crate::gate::permitted_read::PermittedRead;
 use crate::records::retry_conflicts;
+use crate::storage::budget::spend_on_closing;
 use crate::storage::cache::{CachedConversation, conversation_not_found};
 use crate::storage::content::Naming;
 use crate::storage::encrypted::EncryptedView;
@@ -119,6 +120,7 @@ impl ChatService {
         }
         let conversation = cached.id;
         let time = self.date("close_time", time)?;
+        Box::pin(spend_on_closing(&self.context.groups, &cached, time, now)).await?;
         self.ledger
             .note_conversation_change(tenant, caller, ChangeKind::Conversation, &cached)
             .await?;

@@ -2,6 +2,7 @@
 
 pub mod annotation;
 pub mod attachment;
+pub mod budget;
 pub mod cache;
 pub mod content;
 pub mod encrypted;

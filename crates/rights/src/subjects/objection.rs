@@ -4,6 +4,7 @@ use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::permit::{self, is_based_on_consent};
 use eunoe_chat::gate::subject::{Subject, TEXT_BYTES_MAX};
 use eunoe_chat::records::retry_conflicts;
+use eunoe_chat::storage::budget;
 use eunoe_chat::wire::bounded;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::record::Collection;
@@ -18,7 +19,6 @@ use super::RightsService;
 use super::consent::check_retired_keys;
 use super::family::{Family, strictness};
 use super::waiting::Queued;
-use crate::clearance::budget::spend_on_completion;
 
 /// Returns the strictest of a person's own decisions that prevent a purpose, under any of their references.
 fn strictest(family: &Family, purpose: &str) -> Option<PurposeDecision> {
@@ -184,8 +184,7 @@ impl RightsService {
                         .decision(&purpose.name)
                         .filter(|it| it.state() == PurposeState::Completed);
                     if known.is_none() && caller.role != Role::Dpo {
-                        spend_on_completion(&self.context.groups, subject.tenant, family.members.len())
-                            .await?;
+                        budget::spend(&self.context.groups, subject.tenant, family.members.len()).await?;
                     }
                     known.unwrap_or_else(|| self.decision(&purpose.name, PurposeState::Completed))
                 }

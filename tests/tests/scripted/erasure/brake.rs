@@ -3,10 +3,13 @@
 use std::time::Duration;
 
 use eunoe_client::erasure_types::ErasureState;
+use eunoe_client::input;
+use eunoe_client::types::Timestamp;
 use eunoe_tests::wait::until_true;
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, run};
+use crate::common::desk::days_ago;
 use crate::common::erasure::wait_for;
 use crate::common::rights::hold;
 use crate::common::scenario::string;
@@ -237,5 +240,43 @@ fn a_platforms_completion_is_refused_beyond_the_budget() {
         );
         shop.run("subject complete bert --purpose support --role dpo")
             .await;
+    });
+}
+
+#[test]
+fn a_closing_that_is_backdated_into_expiry_counts_against_the_budget() {
+    run(async |cluster| {
+        let shop = braked_shop(cluster, "--per-hour 1").await;
+        shop.run("retention put short --messages 365 --closed 7").await;
+        let client = cluster.client(shop.name).await;
+        let import = async |name: &str, status: &str, days: u64| {
+            let turn = json!({"from": "visitor", "text": "help", "time": days_ago(days)});
+            let chat = json!({"id": name, "retention_class": "short", "status": status, "turns": [turn]});
+            let file = shop.write("chat.jsonl", &chat.to_string());
+            shop.output(&format!("import {file}")).await
+        };
+        let close = async |name: &str| {
+            let long_ago = Some(Timestamp { seconds: 1, nanos: 0 });
+            let closed = client.close_conversation_at(input::by_ref(name), "support", long_ago);
+            closed.await.map(drop).map_err(|error| error.reason)
+        };
+        for (name, days) in [("anna", 5), ("bert", 30), ("cleo", 2)] {
+            let imported = import(name, "open", days).await;
+            assert!(imported.status.success(), "{imported:?}");
+        }
+        // Neither a repeated closing counts, nor one that expires after a hold.
+        for name in ["anna", "anna", "cleo"] {
+            assert_eq!(close(name).await, Ok(()), "{name}");
+        }
+        assert_eq!(close("bert").await, Err("BUDGET_SPENT".into()));
+        assert_eq!(shop.run("conversation show --ref bert").await["state"], "OPEN");
+
+        let imported = import("dora", "closed", 5).await;
+        assert!(imported.status.success(), "{imported:?}");
+        assert!(
+            format!("{imported:?}").contains("is closed as of now"),
+            "{imported:?}"
+        );
+        assert_eq!(shop.run("conversation show --ref dora").await["state"], "CLOSED");
     });
 }
