@@ -3,6 +3,7 @@
 //! and has `number of splits · the group that was split…` after the parts. Version 3 is for scheduled sets. It always has the
 //! splits, and then `upload · end time · for each part: node · time · the upload of each file`. Version 4 is for other sets
 //! with a part from a group without a quorum. It has the splits, and then `number · (group · time)…`.
+//! With 128 added to any version, the hash of the epoch's start follows the header.
 
 use eunoe_core::ShardMap;
 use eunoe_core::control::BackupSetKind;
@@ -17,6 +18,7 @@ const VERSION: u8 = 1;
 const VERSION_WITH_SPLITS: u8 = 2;
 const VERSION_SHARED: u8 = 3;
 const VERSION_STALE: u8 = 4;
+const HAS_EPOCH_START: u8 = 0x80;
 const HASH_BYTES: usize = 32;
 /// The maximum number of groups in one backup set.
 const PARTS_MAX: usize = DATA_GROUPS_MAX as usize;
@@ -39,6 +41,9 @@ pub struct Header {
     pub data_groups: u32,
     /// The root's epoch at creation. If the backup set holds the key trees, that root decrypts them.
     pub epoch: u64,
+    /// SHA-256 of the transparency log's leaf that started this epoch. It tells apart two histories that have reached
+    /// the same number after a rollback. Only key trees have it, from cluster version 18.
+    pub epoch_start: Option<[u8; HASH_BYTES]>,
     /// The last control group entry that it covers. None of its messages is encrypted under a key created
     /// later.
     pub control_index: u64,
@@ -222,9 +227,12 @@ impl Header {
             .varint(self.data_groups.into());
         e.varint(self.epoch).varint(self.control_index);
         e.varint(self.created.0).varint(self.node.0);
+        if let Some(hash) = &self.epoch_start {
+            e.fixed(hash);
+        }
     }
 
-    fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+    fn decode(d: &mut Decoder<'_>, has_epoch_start: bool) -> Result<Self, DecodeError> {
         Ok(Self {
             kind: BackupSetKind::from_tag(d.u8()?)?,
             realm: Realm(d.array()?),
@@ -234,6 +242,7 @@ impl Header {
             control_index: d.varint()?,
             created: TimeMs(d.varint()?),
             node: NodeId(d.varint()?),
+            epoch_start: has_epoch_start.then(|| d.array()).transpose()?,
         })
     }
 }
@@ -248,7 +257,8 @@ impl SetManifest {
             (None, false) => VERSION_WITH_SPLITS,
             (None, true) => VERSION,
         };
-        self.header.encode(e.u8(version));
+        let flag = self.header.epoch_start.map_or(0, |_| HAS_EPOCH_START);
+        self.header.encode(e.u8(version | flag));
         e.varint(self.parts.len() as u64);
         for part in &self.parts {
             e.varint(part.group.0.into()).varint(part.index);
@@ -280,7 +290,8 @@ impl SetManifest {
         if Sha256::digest(body)[..] != *hash {
             return Err(refused("its manifest is damaged"));
         }
-        if !matches!(body.first(), Some(VERSION..=VERSION_STALE)) {
+        let version = body.first().map(|first| first & !HAS_EPOCH_START);
+        if !matches!(version, Some(VERSION..=VERSION_STALE)) {
             return Err(refused("its manifest's version is unknown"));
         }
         let manifest = Self::decode_body(body).map_err(|_| refused("its manifest cannot be decoded"))?;
@@ -303,8 +314,9 @@ impl SetManifest {
 
     fn decode_body(body: &[u8]) -> Result<Self, DecodeError> {
         let mut d = Decoder::new(body);
-        let version = d.u8()?;
-        let header = Header::decode(&mut d)?;
+        let first = d.u8()?;
+        let version = first & !HAS_EPOCH_START;
+        let header = Header::decode(&mut d, first != version)?;
         let parts = (0..d.count(PARTS_MAX)?).map(|_| {
             Ok(Part {
                 group: GroupId(d.varint_u32()?),

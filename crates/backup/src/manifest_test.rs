@@ -19,6 +19,7 @@ fn keys() -> SetManifest {
             incarnation: Incarnation(2),
             data_groups: 4,
             epoch: 7,
+            epoch_start: None,
             control_index: 42,
             created: TimeMs(1_700_000_000_000),
             node: NodeId(3),
@@ -50,6 +51,16 @@ fn manifest_matches_golden_bytes() {
     assert_eq!(SetManifest::decode(&bytes).unwrap(), keys());
     assert_eq!(keys().header.name(), "001700000000000-3");
     assert_eq!(keys().bytes(), 316);
+}
+
+#[test]
+fn the_start_of_the_epoch_follows_the_header() {
+    let mut set = keys();
+    set.header.epoch_start = Some([0xee; 32]);
+    let bytes = set.encode();
+    let (header, parts) = GOLDEN[2..].split_at(GOLDEN.len() - 8);
+    assert!(hex::encode(&bytes).starts_with(&format!("81{header}{}{parts}", "ee".repeat(32))));
+    assert_eq!(SetManifest::decode(&bytes).unwrap(), set);
 }
 
 #[test]
@@ -93,6 +104,7 @@ proptest! {
             kind: BackupSetKind::Data,
             data_groups: groups,
             epoch,
+            epoch_start: None,
             control_index: index,
             created: TimeMs(created),
             node: NodeId(node),

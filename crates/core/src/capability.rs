@@ -189,6 +189,8 @@ capabilities! {
         MessageJournal,
         /// The rows of erased conversations are deleted.
         RowDeletion,
+        /// The manifest of key trees identifies the start of their epoch.
+        EpochStarts,
     }
 }
 

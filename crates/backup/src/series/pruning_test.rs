@@ -107,6 +107,7 @@ impl World {
                 incarnation: Incarnation(1),
                 data_groups: 1,
                 epoch: 0,
+                epoch_start: None,
                 control_index: 0,
                 created,
                 node,

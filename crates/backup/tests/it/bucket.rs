@@ -79,6 +79,7 @@ pub(crate) fn header(created: u64) -> Header {
         incarnation: Incarnation(1),
         data_groups: 4,
         epoch: 3,
+        epoch_start: None,
         control_index: 9,
         created: TimeMs(created),
         node: NodeId(2),

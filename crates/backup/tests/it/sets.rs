@@ -106,6 +106,7 @@ fn header(created: u64) -> Header {
         incarnation: Incarnation(1),
         data_groups: GROUPS,
         epoch: 3,
+        epoch_start: None,
         control_index: 9,
         created: TimeMs(created),
         node: NodeId(2),

@@ -33,6 +33,7 @@ use eunoe_backup::{
 };
 use eunoe_core::control::{self, BackupSetKind, Command, RecordBackup, Rejection, Reply};
 use eunoe_core::placement::Site;
+use eunoe_core::{Capability, StateView};
 use eunoe_keyring::Keyring;
 use eunoe_raft::{GroupHandle, PinnedSnapshot, RaftNode, ReadError};
 use eunoe_types::{ErrorCode, Fault, GroupId, NodeId, Realm, Retry, TimeMs};
@@ -399,12 +400,19 @@ impl Backups {
     fn header(&self, kind: BackupSetKind, position: SetPosition) -> ApiResult<Header> {
         let genesis = self.control().with_view(control::genesis)??;
         let genesis = genesis.ok_or_else(|| Fault::broken("a realm with an epoch has no genesis"))?;
+        let start = |view: &dyn StateView| match kind == BackupSetKind::Keys
+            && Capability::EpochStarts.is_enabled(view)?
+        {
+            true => rollback::epoch_start(view, position.epoch),
+            false => Ok(None),
+        };
         Ok(Header {
             kind,
             realm: self.parts.realm,
             incarnation: genesis.incarnation,
             data_groups: genesis.data_groups,
             epoch: position.epoch,
+            epoch_start: self.control().with_view(start)??,
             control_index: position.control_index,
             created: position.created,
             node: self.parts.node,

@@ -23,6 +23,7 @@ fn set(
         incarnation: Incarnation(incarnation),
         data_groups: 4,
         epoch,
+        epoch_start: None,
         control_index,
         created: TimeMs(created),
         node: NodeId(1),

@@ -1,11 +1,11 @@
 //! Detects a rolled-back cluster from its backup destination. An erasure is DESTROYED only after the export of its
-//! epoch, so a cluster that has undone one is behind that export.
+//! epoch, so a cluster that has undone one lacks that epoch, or has another one with its number.
 
 use std::time::Duration;
 
-use eunoe_backup::ListedBackupSet;
+use eunoe_backup::{Header, ListedBackupSet, sha256};
 use eunoe_core::StateView;
-use eunoe_core::control::{self, BackupSetKind};
+use eunoe_core::control::{self, BackupSetKind, GenesisRow};
 use eunoe_types::Fault;
 use tokio::time::{sleep, timeout};
 
@@ -20,9 +20,10 @@ const WAIT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The key sets that are read before each write to the destination.
 const WRITE_SETS: usize = 2;
-const BEHIND: &str = "the backup destination has key trees of a later epoch, so the cluster was rolled back";
+const BEHIND: &str =
+    "the backup destination has key trees of an epoch that the cluster lacks, so it was rolled back";
 
-/// Compares the cluster with its destination until that has key trees, and none of a later epoch. It calls `unseal`
+/// Compares the cluster with its destination until that has key trees, and none of a lost epoch. It calls `unseal`
 /// the first time that it finds no rollback, also because the destination is empty or unreadable. After a later
 /// finding, the node refuses clients but keeps the root key, of which it may have the last copy.
 pub async fn watch(shared: &NodeContext, backups: &Backups, unseal: impl FnOnce()) -> Result<(), NodeError> {
@@ -82,21 +83,45 @@ impl Backups {
 
     async fn is_behind(&self, sets: &[ListedBackupSet]) -> ApiResult<bool> {
         let control = self.control();
-        if !control.with_view(|view| has_later_epoch(view, sets))?? {
+        if !control.with_view(|view| has_lost_epoch(view, sets))?? {
             return Ok(false);
         }
         // The barrier follows the listing, so it covers every export in that.
         control.read_barrier(WAIT).await?;
-        Ok(control.with_view(|view| has_later_epoch(view, sets))??)
+        Ok(control.with_view(|view| has_lost_epoch(view, sets))??)
     }
 }
 
-fn has_later_epoch(view: &dyn StateView, sets: &[ListedBackupSet]) -> Result<bool, Fault> {
-    let own = control::genesis(view)?.zip(control::epoch(view)?);
-    let mut headers = sets
+/// Returns what identifies an epoch of this history: the hash of the leaf that started it.
+pub(super) fn epoch_start(view: &dyn StateView, epoch: u64) -> Result<Option<[u8; 32]>, Fault> {
+    let Some(index) = control::epoch_event(view, epoch)? else {
+        return Ok(None);
+    };
+    Ok(control::event(view, index)?.map(|leaf| sha256(&leaf)))
+}
+
+fn has_lost_epoch(view: &dyn StateView, sets: &[ListedBackupSet]) -> Result<bool, Fault> {
+    let Some((genesis, now)) = control::genesis(view)?.zip(control::epoch(view)?) else {
+        return Ok(false);
+    };
+    let headers = sets
         .iter()
         .filter_map(|set| Some(set.manifest.as_ref()?.0.header));
-    Ok(own.is_some_and(|(genesis, now)| {
-        headers.any(|set| set.incarnation == genesis.incarnation && set.epoch > now.epoch)
-    }))
+    for set in headers.filter(|set| set.incarnation == genesis.incarnation) {
+        if set.epoch > now.epoch || is_of_other_history(view, &genesis, &set)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Returns whether the cluster has reached a set's epoch on another way, for example while it could not compare.
+fn is_of_other_history(view: &dyn StateView, genesis: &GenesisRow, set: &Header) -> Result<bool, Fault> {
+    // A restore that was abandoned and repeated has started the incarnation's first epoch twice.
+    let restored_at = genesis.former.last().map(|former| former.leaf);
+    let previous_start = control::epoch_event(view, set.epoch.saturating_sub(1))?;
+    if set.epoch_start.is_none() || previous_start < restored_at {
+        return Ok(false);
+    }
+    Ok(set.epoch_start != epoch_start(view, set.epoch)?)
 }

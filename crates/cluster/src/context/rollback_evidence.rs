@@ -17,7 +17,7 @@ impl RollbackEvidence {
         self.is_behind_destination.store(is_behind, Ordering::Relaxed);
     }
 
-    /// Whether the backup destination has a later epoch than the cluster.
+    /// Whether the backup destination has an epoch that the cluster lacks.
     pub fn is_behind_destination(&self) -> bool {
         self.is_behind_destination.load(Ordering::Relaxed)
     }

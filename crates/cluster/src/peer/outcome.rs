@@ -290,7 +290,7 @@ pub struct PeerState {
     pub disk_is_full: bool,
     /// The free bytes of its disk beyond the reserve, if it keeps one.
     pub disk_headroom: Option<u64>,
-    /// Whether its backup destination has a later epoch than the cluster.
+    /// Whether its backup destination has an epoch that the cluster lacks.
     pub is_behind_destination: bool,
     /// Whether a witness has cosigned a transparency log that the cluster's does not extend.
     pub contradicts_witness: bool,

@@ -44,7 +44,7 @@ fn nodes(status: &Status) -> Vec<Finding> {
                 &format!("{fix} Add a new node, and run `eunoe cluster remove {id} --lost`."),
             );
         } else if node.behind_destination {
-            let cause = "its backup destination has a later epoch, so the cluster was rolled back";
+            let cause = "its backup destination has an epoch that the cluster lacks, so that was rolled back";
             check.fail(format!("Node {id} serves no data: {cause}."), ROLLED_BACK);
         } else if node.contradicts_witness {
             let cause = "a longer or a different transparency log, so the cluster was rolled back or copied";

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 
+use eunoe_client::erasure_types::ErasureState;
 use eunoe_tests::cluster::{Cluster, Setup};
 use eunoe_tests::forensics::copy_dir;
 use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
@@ -10,7 +11,7 @@ use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
 use super::partition::short_timeout_client;
 use super::steps::list;
 use crate::erasure::{
-    SHORT_LEASE, TENANT, assert_erased, create_chat, erase, start, subject, until_full_grade,
+    SHORT_LEASE, TENANT, assert_erased, create_chat, erase, start, subject, until_full_grade, wait_for,
 };
 use crate::replicas::operate;
 use crate::restore::to_directory;
@@ -101,7 +102,7 @@ pub(crate) async fn until_doctor_fails(cluster: &Cluster, text: &str) {
 }
 
 const BACKUP: &[&str] = &["cluster", "backup", "--role", "operator"];
-const BEHIND: &str = "its backup destination has a later epoch";
+const BEHIND: &str = "its backup destination has an epoch that the cluster lacks";
 
 async fn with_backup(destination: &Path) -> Cluster {
     fs::create_dir_all(destination).unwrap();
@@ -157,6 +158,25 @@ async fn a_destination_that_is_mounted_late_ends_the_service_of_a_rolled_back_cl
     // The operator accepts the rollback.
     fs::rename(destination.join("keys"), &away).unwrap();
     create_chat(&client, "bert").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rolled_back_cluster_is_found_after_it_has_reached_the_lost_epochs_number() {
+    let dir = tempfile::tempdir().unwrap();
+    let [destination, away] = ["sets", "away"].map(|name| dir.path().join(name));
+    let mut cluster = with_backup(&destination).await;
+    undo_an_erasure(&mut cluster, async |_, _| {
+        fs::rename(&destination, &away).unwrap()
+    })
+    .await;
+    let client = cluster.client(TENANT).await;
+    create_chat(&client, "anna").await;
+    let erasure = erase(&client, subject("anna", true)).await;
+    wait_for(&client, &erasure.id, ErasureState::Rekeyed).await;
+
+    fs::rename(&away, &destination).unwrap();
+    until_doctor_fails(&cluster, BEHIND).await;
+    assert_eq!(cluster.cli_refused(BACKUP).await["reason"], "ROLLED_BACK");
 }
 
 #[tokio::test(flavor = "multi_thread")]

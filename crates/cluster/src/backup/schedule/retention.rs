@@ -88,6 +88,7 @@ mod tests {
             incarnation: Incarnation(2),
             data_groups: 4,
             epoch,
+            epoch_start: None,
             control_index: minute,
             created: TimeMs(minute * MINUTE_MS),
             node: NodeId(1),
