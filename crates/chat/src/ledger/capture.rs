@@ -4,11 +4,13 @@ use std::sync::Arc;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{ParticipantKind, Profile};
+use eunoe_proto::record::Status;
 use eunoe_types::{Kid, Role, Seq, TenantId};
 
 use super::AccessLedger;
 use super::buffer::{HOUR_MS, Key, Object, ReaderId, Visit};
 use crate::call::caller::Caller;
+use crate::gate::permit;
 use crate::gate::permitted_read::PermittedRead;
 use crate::storage::cache::CachedConversation;
 use crate::storage::encrypted::{EncryptedPage, EncryptedView, SectionKind};
@@ -141,6 +143,15 @@ impl AccessLedger {
         let mut owners: Vec<Kid> = others.chain(served).collect();
         owners.sort_unstable();
         owners.dedup();
+        if owners.len() > 1 {
+            let rules = self.gate.rules(cached.tenant())?;
+            // A flush would discard their entries, which meanwhile take the places of open ones.
+            for person in served.map_or_else(|| owners.clone(), |served| vec![served]) {
+                if let Some(cached) = self.gate.status(&rules, person)? {
+                    remove_purpose_keys(&mut owners, &cached.status);
+                }
+            }
+        }
         Ok(owners)
     }
 
@@ -226,6 +237,11 @@ impl AccessLedger {
             }
         }
     }
+}
+
+fn remove_purpose_keys(owners: &mut Vec<Kid>, status: &Status) {
+    let purpose_keys = || status.purposes.iter().filter_map(permit::current_key);
+    owners.retain(|kid| purpose_keys().all(|key| key != *kid));
 }
 
 /// Returns the keys of a page's parts that are not withheld, and of its visitors' references.

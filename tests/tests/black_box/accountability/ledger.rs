@@ -19,6 +19,7 @@ async fn the_ledger_records_every_kind_of_read() {
     a_thousand_pages_are_one_entry(&cluster).await;
     readers_are_named_until_they_are_erased(&shop(&cluster, "readers").await).await;
     only_people_whose_data_was_served_get_an_entry(&shop(&cluster, "owners").await).await;
+    a_purpose_key_gets_no_entry(&Tenant::with_policy(&cluster, "keys").await).await;
     Box::pin(a_crash_loses_the_count_of_a_subscription_but_not_its_access(
         &mut cluster,
     ))
@@ -32,6 +33,27 @@ async fn the_ledger_records_every_kind_of_read() {
     .await;
 }
 
+async fn pending_entries(cluster: &Cluster, node: u64) -> f64 {
+    let name = "eunoe_ledger_pending_entries";
+    exposition::parse(&cluster.metrics(node).await).unwrap()[name].sum(name, &[])
+}
+
+async fn until_stored(cluster: &Cluster, node: u64) {
+    until_true("the node has stored its entries", async || {
+        pending_entries(cluster, node).await < 1.0
+    })
+    .await;
+}
+
+/// It would take one of the places for open entries, so that half as many subscriptions had one.
+async fn a_purpose_key_gets_no_entry(tenant: &Tenant<'_>) {
+    tenant.marketing_chat("anna").await;
+    until_stored(tenant.cluster, 1).await;
+    let read = tenant.lines("read --ref anna --purpose marketing --node 1").await;
+    assert_eq!(read.last().unwrap()["text"], "offer");
+    assert!(pending_entries(tenant.cluster, 1).await <= 1.0);
+}
+
 async fn a_crash_loses_the_count_of_a_subscription_but_not_its_access(cluster: &mut Cluster) {
     const NODE: u64 = 3;
     let tenant = shop(cluster, "crashed").await;
@@ -41,11 +63,7 @@ async fn a_crash_loses_the_count_of_a_subscription_but_not_its_access(cluster: &
     let mut deliver = async || {
         tenant.append("anna", "support", "more").await;
         next_event(&mut tail).await.unwrap();
-        until_true("the node has stored its entries", async || {
-            let name = "eunoe_ledger_pending_entries";
-            exposition::parse(&cluster.metrics(NODE).await).unwrap()[name].sum(name, &[]) < 1.0
-        })
-        .await;
+        until_stored(cluster, NODE).await;
     };
     // The hour may change during the test, so the newest entry is the one to check.
     let own = async |tenant: &Tenant<'_>| {
