@@ -93,8 +93,8 @@ pub(super) async fn compact_group(
             from = shared
                 .blocking(move || rewritten.rewrite(&from, &to, 2 * STEP_BYTES))
                 .await??;
-            // Leave the disk to other work for as long as the step took.
-            sleep(started.elapsed()).await;
+            // Other compactions need the thread too. The rate limiter protects the disk.
+            sleep(started.elapsed() / 2).await;
         }
     }
     group.finish_rewrite();
