@@ -167,7 +167,8 @@ impl Population {
             inboxes,
             pids: cluster.pids().to_vec(),
         };
-        if self.people.has_agents {
+        // The visitor and the agent take turns.
+        for _author in 0..1 + usize::from(self.people.has_agents) {
             load.sweep().await?;
         }
         Ok(LiveChat {

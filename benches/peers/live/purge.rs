@@ -22,7 +22,7 @@ use crate::system::Failure;
 
 const MESSAGES: usize = 3_000_000;
 /// Half of it must suffice for opening the subscriptions and warming up.
-const DEADLINE_S: &str = "300";
+const DEADLINE_S: &str = "400";
 /// The length of each run of the chat. The purge takes several.
 const STEP: Duration = Duration::from_secs(10);
 const POLL: Duration = Duration::from_millis(500);

@@ -111,7 +111,7 @@ impl<C: Chat> Load<C> {
         })
     }
 
-    /// Sends a message to every conversation, without measuring. Each is then an ongoing chat for its agent's watch.
+    /// Sends a message to every conversation, without measuring. Each is then an ongoing chat for the nodes' caches.
     pub async fn sweep(&self) -> Result<(), Failure> {
         let mut calls = JoinSet::new();
         for (conversation, seq) in self.deliveries.start_everywhere() {
