@@ -77,8 +77,16 @@ pub(crate) struct Reporter {
     /// The conversations that were reported to an agent as removed. Repeating that would reveal their activity.
     dropped: HashSet<ConversationId>,
     sent: BTreeMap<ConversationId, Sent>,
-    /// All keys of an agent and of those linked to them, and the waiting ones, for which `sent` holds.
-    reader_keys: (Vec<Kid>, Vec<Kid>),
+    /// `sent` holds only for these.
+    reader_keys: ReaderKeys,
+}
+
+/// The keys of an agent and of those linked to them.
+#[derive(Default, PartialEq, Eq)]
+struct ReaderKeys {
+    all: Vec<Kid>,
+    /// Those whose erasure is waiting.
+    waiting: Vec<Kid>,
 }
 
 impl Reporter {
@@ -87,7 +95,7 @@ impl Reporter {
             wants_updates,
             dropped: HashSet::new(),
             sent: BTreeMap::new(),
-            reader_keys: Default::default(),
+            reader_keys: ReaderKeys::default(),
         }
     }
 
@@ -124,7 +132,10 @@ impl Reporter {
         };
         let tenant = desk.context.known_tenant(&inbox.tenant_id).await?;
         let keys = desk.gate.resolve(&tenant, name, Reach::Linked)?;
-        let keys = (keys.all(), keys.waiting().to_vec());
+        let keys = ReaderKeys {
+            all: keys.all(),
+            waiting: keys.waiting().to_vec(),
+        };
         if keys != self.reader_keys {
             self.reader_keys = keys;
             self.forget_all();

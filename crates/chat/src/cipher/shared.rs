@@ -32,13 +32,13 @@ impl SharedDecryption {
             .chain(page.participants.values().map(|row| &row.kid));
         let is_whole =
             page.withheld.is_empty() && page.concealed.is_empty() && !kids.any(|kid| keys.is_fenced(kid));
-        let ([(seq, _)], true) = (&page.messages[..], is_whole) else {
-            return cipher.decrypt_page(id, page);
+        let seq = match &page.messages[..] {
+            [(seq, _)] if is_whole => *seq,
+            _ => return cipher.decrypt_page(id, page),
         };
         let mut decrypted = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((message, _)) = decrypted.as_ref().filter(|(_, epoch)| *epoch == keys.epoch()) {
             // Visitors number the messages without the notes.
-            let seq = *seq;
             return Ok(vec![MessageView {
                 seq,
                 ..message.clone()
