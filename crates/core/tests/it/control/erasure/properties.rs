@@ -82,6 +82,23 @@ fn is_reinstating(rows: &Rows, id: &ErasureId) -> bool {
     matches!(row.state, ErasureState::Cancelling { .. })
 }
 
+/// Returns the erasure that has fenced a key, if a later request may take the key over: it still waits, and the key is
+/// not its target.
+fn waiting_donor(rows: &Rows, kid: &Kid) -> Option<ErasureId> {
+    let KeyState::Fenced { erasure, .. } = key(rows, kid)?.state else {
+        return None;
+    };
+    let row = control::erasure(rows, &erasure)
+        .expect("decodes")
+        .expect("exists");
+    (row.is_waiting() && row.target != *kid).then_some(erasure)
+}
+
+fn hold_s(rows: &Rows, id: &ErasureId) -> u32 {
+    let row = control::erasure(rows, id).expect("decodes").expect("exists");
+    row.hold_s
+}
+
 proptest! {
     #[test]
     fn key_state_only_advances_unless_its_erasure_is_cancelled(commands in history()) {
@@ -97,8 +114,13 @@ proptest! {
                         prop_assert!(by_command || is_reinstating(before, &erasure));
                         prop_assert_eq!(was.parent, now.parent);
                     }
-                    (KeyState::Fenced { erasure, .. }, KeyState::Fenced { .. }) => {
-                        prop_assert!(is_reinstating(before, &erasure), "a fenced key moved to another erasure");
+                    (KeyState::Fenced { erasure, .. }, KeyState::Fenced { erasure: later, .. }) => {
+                        let is_taken_over = waiting_donor(before, &kid).is_some()
+                            && hold_s(after, &later) <= hold_s(before, &erasure);
+                        prop_assert!(
+                            is_taken_over || is_reinstating(before, &erasure),
+                            "a fenced key moved to another erasure"
+                        );
                         prop_assert_eq!(was.parent, now.parent);
                     }
                     (KeyState::Fenced { .. }, KeyState::Erased { epoch }) => {
@@ -155,11 +177,14 @@ proptest! {
     #[test]
     fn erasure_counts_and_state_match_its_keys(commands in history()) {
         let mut taken: BTreeSet<(ErasureId, Kid)> = BTreeSet::new();
-        check_each_step(&commands, |_, command, _, after| {
+        check_each_step(&commands, |before, command, _, after| {
             let mut in_progress = BTreeSet::new();
             let all = keys(after);
             for (kid, row) in &all {
                 if let KeyState::Fenced { erasure, .. } = row.state {
+                    if let Some(donor) = waiting_donor(before, kid) {
+                        taken.remove(&(donor, *kid));
+                    }
                     taken.insert((erasure, *kid));
                 }
             }
