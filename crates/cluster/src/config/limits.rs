@@ -170,7 +170,7 @@ pub(super) struct LimitsFile {
     /// that much is applied again after a crash.
     memtable_bytes: Option<usize>,
     /// The most that all flushes and compactions together write in a second: 8 MiB to 16 GiB. A purge rewrites at up
-    /// to half this rate. Keep it well below what the disk can write, or commits wait for compactions.
+    /// to two thirds of this rate. Keep it well below what the disk can write, or commits wait for compactions.
     compaction_bytes_per_second: Option<i64>,
     /// Number of recently used conversations whose keys and numbers are cached: 256 to 1,048,576. A miss costs
     /// a few state lookups. Default: 16,384 per GiB of memory up to 131,072, as far as the memory-lock limit allows.
