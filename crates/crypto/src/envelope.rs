@@ -6,7 +6,7 @@
 
 use aws_lc_rs::aead::{Aad as CipherAad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
 use aws_lc_rs::constant_time::verify_slices_are_equal;
-use zeroize::{Zeroize, Zeroizing};
+use zeroize::Zeroize;
 
 use crate::aad::Aad;
 use crate::hash::keyed;
@@ -76,27 +76,54 @@ pub fn seal_into<P: Context>(
 
 /// Opens an envelope that is bound to `context`.
 pub fn open<P: Context>(key: &ContentKey, context: &P, envelope: &[u8]) -> Result<SecretBytes, OpenError> {
-    let parts = Parts::parse(envelope)?;
-    let aad = context.aad(key, SUITE);
-    let aad_hash = *blake3::hash(aad.as_slice()).as_bytes();
-    let message_key = MessageKey::derive(key, P::LABEL, parts.nonce, &aad_hash);
-    verify_slices_are_equal(&message_key.commitment, parts.commitment).map_err(|_| OpenError::WrongKey)?;
-    decrypt(&message_key, &aad, &parts)
-}
-
-fn decrypt(message_key: &MessageKey, aad: &Aad, parts: &Parts<'_>) -> Result<SecretBytes, OpenError> {
-    let mut padded = Zeroizing::new(vec![0; parts.ciphertext.len()]);
-    message_key
-        .cipher()
-        .and_then(|cipher| {
-            let aad = CipherAad::from(aad.as_slice());
-            cipher.open_separate_gather(zero_nonce(), aad, parts.ciphertext, parts.tag, &mut padded)
-        })
-        .map_err(|_| OpenError::Forged)?;
-    let len = content_len(&padded)?;
-    let mut content = SecretBytes::new(std::mem::take(&mut *padded));
+    let mut opener = Opener::default();
+    let len = opener.open(key, context, envelope)?.len();
+    let mut content = opener.0;
     content.truncate(len);
     Ok(content)
+}
+
+/// Opens envelopes one after another into the same buffer, which is wiped when it is outgrown or dropped.
+#[derive(Default)]
+pub struct Opener(SecretBytes);
+
+impl Opener {
+    /// Returns the content of an envelope that is bound to `context`.
+    pub fn open<P: Context>(
+        &mut self,
+        key: &ContentKey,
+        context: &P,
+        envelope: &[u8],
+    ) -> Result<&[u8], OpenError> {
+        let parts = Parts::parse(envelope)?;
+        let aad = context.aad(key, SUITE);
+        let aad_hash = *blake3::hash(aad.as_slice()).as_bytes();
+        let message_key = MessageKey::derive(key, P::LABEL, parts.nonce, &aad_hash);
+        verify_slices_are_equal(&message_key.commitment, parts.commitment)
+            .map_err(|_| OpenError::WrongKey)?;
+        self.decrypt(&message_key, &aad, &parts)
+    }
+
+    fn decrypt(
+        &mut self,
+        message_key: &MessageKey,
+        aad: &Aad,
+        parts: &Parts<'_>,
+    ) -> Result<&[u8], OpenError> {
+        let padded_len = parts.ciphertext.len();
+        if self.0.len() < padded_len {
+            self.0 = SecretBytes::new(vec![0; padded_len]);
+        }
+        let padded = &mut self.0.expose_mut()[..padded_len];
+        message_key
+            .cipher()
+            .and_then(|cipher| {
+                let aad = CipherAad::from(aad.as_slice());
+                cipher.open_separate_gather(zero_nonce(), aad, parts.ciphertext, parts.tag, padded)
+            })
+            .map_err(|_| OpenError::Forged)?;
+        Ok(&padded[..content_len(padded)?])
+    }
 }
 
 /// The key of one message and the public commitment to it.

@@ -35,7 +35,7 @@ pub use commitment::{Commitment, key_commitment, root_commitment, sub_key_commit
 pub use content_key::ContentKey;
 pub use deferred::DeferredShare;
 pub use entropy::{Entropy, EntropyError, OsEntropy, PooledEntropy};
-pub use envelope::{ENVELOPE_OVERHEAD, open, seal, seal_into};
+pub use envelope::{ENVELOPE_OVERHEAD, Opener, open, seal, seal_into};
 pub use error::{KeyError, OpenError, SealError};
 pub use handover::HandOver;
 pub use locator::{IndexKind, Locator, LocatorKey};

@@ -9,7 +9,7 @@ use eunoe_cluster::telemetry::metrics;
 use eunoe_core::data::{
     ConversationRow, KeySetRow, MessageRow, Parent, ParticipantKind, ParticipantRow, RevisionState,
 };
-use eunoe_crypto::{ContentKey, EditAad, MessageAad, SecretBytes, open};
+use eunoe_crypto::{ContentKey, EditAad, MessageAad, Opener, SecretBytes, open};
 use eunoe_types::{ConversationId, Day, Fault, Kid, MessageId, Realm, Seq, TimeMs};
 
 use super::Cipher;
@@ -173,7 +173,8 @@ impl Cipher {
         };
         let decryptors = page.key_sets.iter().map(decryptor);
         let decryptors: BTreeMap<u32, SectionDecryptor> = decryptors.collect::<ApiResult<_>>()?;
-        let decrypt_message = |(seq, row): &(Seq, MessageRow)| -> Result<MessageView, Fault> {
+        let mut opener = Opener::default();
+        let mut decrypt_message = |(seq, row): &(Seq, MessageRow)| -> Result<MessageView, Fault> {
             let author = authors.get(&row.participant).cloned();
             let author = author.ok_or_else(|| Fault::broken("a message's author is missing"))?;
             // An earlier release did not encrypt a second visitor's messages under that visitor's key.
@@ -182,7 +183,7 @@ impl Cipher {
                 && !author.withheld;
             let (parts, withheld) = match is_erased_visitor {
                 true => (Vec::new(), false),
-                false => decrypt_parts(realm, id, row, &decryptors, &page.withheld)?,
+                false => decrypt_parts(&mut opener, realm, id, row, &decryptors, &page.withheld)?,
             };
             Ok(MessageView {
                 id: row.id,
@@ -323,6 +324,7 @@ impl Cipher {
 /// Decrypts the parts of a message, with placeholders for missing parts. Also returns whether any is
 /// withheld.
 fn decrypt_parts(
+    opener: &mut Opener,
     realm: Realm,
     id: &ConversationId,
     row: &MessageRow,
@@ -358,11 +360,11 @@ fn decrypt_parts(
             continue;
         };
         let content = match row.revision_state.edits() {
-            0 => open(key, &aad, &section.envelope),
-            number => open(key, &EditAad { message: aad, number }, &section.envelope),
+            0 => opener.open(key, &aad, &section.envelope),
+            number => opener.open(key, &EditAad { message: aad, number }, &section.envelope),
         };
         let content = content.map_err(decryption_fault)?;
-        for (at, part) in content::decode_section(&content)? {
+        content::decode_section(content, |at, part| {
             let at = usize::from(at);
             if parts.len() <= at {
                 parts.resize_with(at + 1, || None);
@@ -372,7 +374,7 @@ fn decrypt_parts(
                 about: part.about,
                 withheld: false,
             });
-        }
+        })?;
     }
     // Which part is in which section is encrypted too. Withheld content must never be reported as erased.
     let erased = || PartView::missing(some_withheld);

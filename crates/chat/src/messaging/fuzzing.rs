@@ -33,7 +33,8 @@ pub const TOKENS: &[Form] = &[
 /// Plaintext encodings inside envelopes.
 pub const CONTENTS: &[Form] = &[
     ("section", |bytes| {
-        let parts = decode_section(&SecretBytes::from(&bytes[..]))?;
+        let mut parts = Vec::new();
+        decode_section(&bytes[..], |index, part| parts.push((index, part)))?;
         let parts: Vec<_> = parts.iter().map(|(index, part)| (*index, part)).collect();
         Ok(encode_section(&parts).expose().to_vec().into())
     }),

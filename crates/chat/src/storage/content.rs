@@ -211,12 +211,13 @@ pub(crate) fn encode_section(parts: &[(u8, &PartInput)]) -> SecretBytes {
     SecretBytes::new(e.finish())
 }
 
-/// Decodes a section.
-pub(crate) fn decode_section(content: &SecretBytes) -> Result<Vec<(u8, PartInput)>, DecodeError> {
+/// Decodes a section, and passes on each part with its index in the message.
+pub(crate) fn decode_section(content: &[u8], mut take: impl FnMut(u8, PartInput)) -> Result<(), DecodeError> {
     let mut d = versioned_decoder(content)?;
-    let parts = d.list(limits::PARTS_MAX, |d| Ok((d.u8()?, PartInput::decode(d)?)))?;
-    d.finish()?;
-    Ok(parts)
+    for _ in 0..d.count(limits::PARTS_MAX)? {
+        take(d.u8()?, PartInput::decode(&mut d)?);
+    }
+    d.finish()
 }
 
 /// Title and external reference.
@@ -238,7 +239,7 @@ impl Naming {
 
     /// Decodes decrypted content.
     pub fn decode(content: &SecretBytes) -> Result<Self, DecodeError> {
-        let mut d = versioned_decoder(content)?;
+        let mut d = versioned_decoder(content.expose())?;
         let naming = Self {
             title: d.text()?.to_owned(),
             external_ref: d.text()?.to_owned(),
@@ -257,14 +258,14 @@ pub(crate) fn encode_reference(subject: &str) -> Zeroizing<Vec<u8>> {
 
 /// Decodes a participant's reference.
 pub(crate) fn decode_reference(content: &SecretBytes) -> Result<String, DecodeError> {
-    let mut d = versioned_decoder(content)?;
+    let mut d = versioned_decoder(content.expose())?;
     let subject = d.text()?.to_owned();
     d.finish()?;
     Ok(subject)
 }
 
-fn versioned_decoder(content: &SecretBytes) -> Result<Decoder<'_>, DecodeError> {
-    let mut d = Decoder::new(content.expose());
+fn versioned_decoder(content: &[u8]) -> Result<Decoder<'_>, DecodeError> {
+    let mut d = Decoder::new(content);
     match d.u8()? {
         FORMAT => Ok(d),
         unknown => Err(DecodeError::UnknownTag(unknown)),
@@ -333,7 +334,9 @@ mod tests {
              02030707070707070707070707070707070700\
              03040606060606060606060606060606060602c3a903612f62ac0200"
         );
-        let parts = decode_section(&section).expect("the section decodes");
+        let mut parts = Vec::new();
+        decode_section(section.expose(), |index, part| parts.push((index, part)))
+            .expect("the section decodes");
         assert_eq!(parts.len(), 4);
         assert!(matches!(&parts[0].1.content, PartContent::Text(text) if text == "hé"));
         let naming = Naming {

@@ -22,6 +22,10 @@ impl SecretBytes {
         &self.0
     }
 
+    pub(crate) fn expose_mut(&mut self) -> &mut [u8] {
+        &mut self.0
+    }
+
     /// The length in bytes.
     pub fn len(&self) -> usize {
         self.0.len()

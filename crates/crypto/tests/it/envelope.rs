@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use crate::common::*;
 use eunoe_crypto::{
     ChunkAad, ContentKey, ConversationRowAad, ENVELOPE_OVERHEAD, EditAad, KeyKind, MessageAad, OpenError,
-    SealError, open, seal, seal_into,
+    Opener, SealError, open, seal, seal_into,
 };
 use eunoe_types::{AttachmentId, ConversationId, Day, MessageId, Realm};
 use proptest::prelude::*;
@@ -28,6 +28,20 @@ fn row() -> ConversationRowAad {
 fn overhead_matches_the_constant() {
     // 300 + 1 bytes are padded to 304.
     assert_eq!(sealed(&[7; 300]).len(), ENVELOPE_OVERHEAD + 304);
+}
+
+#[test]
+fn an_opener_reuses_its_buffer_and_returns_nothing_of_an_earlier_content() {
+    let mut opener = Opener::default();
+    let mut buffer_of = |content: &[u8]| {
+        let opened = opener.open(&content_key(), &message_aad(), &sealed(content));
+        let opened = opened.expect("opens");
+        assert_eq!(opened, content);
+        opened.as_ptr()
+    };
+    buffer_of(b"first");
+    let grown = buffer_of(&[0x80; 300]);
+    assert_eq!([buffer_of(b"yes"), buffer_of(&[7; 300])], [grown; 2]);
 }
 
 #[test]
