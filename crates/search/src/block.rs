@@ -16,6 +16,9 @@ const VALUE_PRECISION: usize = 30;
 /// The most that folding lengthens a text: 18 letters for the three bytes of U+FDFA.
 const FOLDING_GROWTH_MAX: usize = 12;
 
+/// The most filters that a block gets for later messages. Each adds false positives.
+const ADDITIONS_MAX: u8 = 3;
+
 /// Stands for a key in a block. If two keys have the same, the erasure of one only causes a needless rebuild.
 pub(crate) fn short(kid: &Kid) -> u32 {
     let [.., a, b, c, d] = kid.0;
@@ -27,8 +30,47 @@ fn hash(key: &SearchKey, term: &[u8]) -> u64 {
     u64::from_le_bytes([a, b, c, d, e, f, g, h])
 }
 
-/// A word with the number of keys and, in its lowest byte, the filter's precision; the keys; and then the filter. A block
-/// without a filter is a candidate for everything. The default is a block that is yet to be built.
+/// The first two words of a block.
+#[derive(Clone, Copy, Default)]
+struct Header {
+    keys: u32,
+    /// The bits of a fingerprint.
+    precision: u8,
+    /// The number of the block's messages that its filters cover.
+    messages: u8,
+    /// The number of filters after the first.
+    additions: u8,
+    /// Whether there are later messages, which need another filter.
+    is_behind: bool,
+}
+
+impl Header {
+    const WORDS: usize = 2;
+
+    fn words(self) -> [u32; Self::WORDS] {
+        let bytes = [
+            self.precision,
+            self.messages,
+            self.additions,
+            self.is_behind.into(),
+        ];
+        [self.keys, u32::from_le_bytes(bytes)]
+    }
+
+    fn from_words([keys, rest]: [u32; Self::WORDS]) -> Self {
+        let [precision, messages, additions, is_behind] = rest.to_le_bytes();
+        Self {
+            keys,
+            precision,
+            messages,
+            additions,
+            is_behind: is_behind != 0,
+        }
+    }
+}
+
+/// A [`Header`], the keys, and the filters. Each filter but the first is followed by its length. A block without a filter
+/// is a candidate for everything. The default is a block that is yet to be built.
 #[derive(Default)]
 pub struct Block(Box<[u32]>);
 
@@ -39,13 +81,62 @@ impl Drop for Block {
 }
 
 impl Block {
+    fn assemble(header: Header, keys: &[u32], filters: &[&[u32]]) -> Self {
+        let header = Header {
+            keys: keys.len() as u32,
+            ..header
+        };
+        // `concat` allocates once, so it leaves no copy behind.
+        let words = [&[&header.words()[..], keys][..], filters].concat().concat();
+        Self(words.into_boxed_slice())
+    }
+
+    fn header(&self) -> Header {
+        let words = self.0.first_chunk().copied();
+        words.map(Header::from_words).unwrap_or_default()
+    }
+
+    /// Whether it is yet to be built, or lacks a filter for later messages.
     pub(crate) fn is_pending(&self) -> bool {
-        self.0.is_empty()
+        self.0.is_empty() || self.header().is_behind
     }
 
     /// Whether one of its keys was fenced when it was built.
     pub(crate) fn is_unreadable(&self) -> bool {
-        !self.is_pending() && self.parts().1.is_empty()
+        !self.0.is_empty() && self.parts().1.is_empty()
+    }
+
+    /// The number of its messages that it covers, if it lacks a filter for later ones.
+    pub(crate) fn behind_after(&self) -> Option<u8> {
+        let header = self.header();
+        header.is_behind.then_some(header.messages)
+    }
+
+    /// Notes that it has this many messages now, and no other change. Returns false if it must be built again.
+    pub(crate) fn grow_to(&mut self, messages: u64) -> bool {
+        let mut header = self.header();
+        header.is_behind = messages > header.messages.into();
+        if self.parts().1.is_empty() || (header.is_behind && header.additions == ADDITIONS_MAX) {
+            return false;
+        }
+        self.0[..Header::WORDS].copy_from_slice(&header.words());
+        true
+    }
+
+    /// Joins a block that [is behind](Self::behind_after) with one of its later messages.
+    pub(crate) fn with_addition(&self, later: &Self) -> Self {
+        let mut keys = [self.keys(), later.keys()].concat();
+        keys.sort_unstable();
+        keys.dedup();
+        let filter = later.parts().1;
+        if filter.is_empty() {
+            return Self::assemble(later.header(), &keys, &[]);
+        }
+        let header = Header {
+            additions: self.header().additions + 1,
+            ..later.header()
+        };
+        Self::assemble(header, &keys, &[self.parts().1, filter, &[filter.len() as u32]])
     }
 
     pub(crate) fn keys(&self) -> &[u32] {
@@ -63,25 +154,38 @@ impl Block {
         words.fold(0, |all, word| all ^ word)
     }
 
+    /// Returns the keys and the filters.
     fn parts(&self) -> (&[u32], &[u32]) {
-        let split = self.0.split_first();
-        split.map_or((&[], &[]), |(first, rest)| rest.split_at(*first as usize >> 8))
+        let rest = self.0.get(Header::WORDS..).unwrap_or_default();
+        rest.split_at(self.header().keys as usize)
     }
 
-    /// Whether its filter has the terms. `None` if it has no filter.
+    /// Whether one of its filters has the terms. `None` if it has no filter.
     pub(crate) fn has(&self, owner: &Kid, probe: &Probe) -> Option<bool> {
-        let filter = Some(self.parts().1).filter(|it| !it.is_empty())?;
-        let shape = Shape {
-            precision: usize::from(self.0[0] as u8),
-            words: filter.len(),
+        let header = self.header();
+        let is_in = |filter: &[u32]| {
+            let shape = Shape {
+                precision: header.precision.into(),
+                words: filter.len(),
+            };
+            let has = |hash: &u64| shape.contains(filter, *hash, short(owner).into());
+            let mut clauses = probe.0.iter();
+            clauses.all(|clause| clause.iter().any(|hashes| hashes.iter().all(has)))
         };
-        let has = |hash: &u64| shape.contains(filter, *hash, short(owner).into());
-        let mut clauses = probe.0.iter();
-        Some(clauses.all(|clause| clause.iter().any(|hashes| hashes.iter().all(has))))
+        let mut filters = Some(self.parts().1).filter(|it| !it.is_empty())?;
+        for _ in 0..header.additions {
+            let (length, rest) = filters.split_last()?;
+            let (earlier, last) = rest.split_at(rest.len() - *length as usize);
+            if is_in(last) {
+                return Some(true);
+            }
+            filters = earlier;
+        }
+        Some(is_in(filters))
     }
 
     pub(crate) fn may_match(&self, owner: &Kid, probe: &Probe) -> bool {
-        self.has(owner, probe).unwrap_or(true)
+        self.is_pending() || self.has(owner, probe).unwrap_or(true)
     }
 }
 
@@ -118,6 +222,7 @@ impl Hashes<'_> {
 pub struct Contents<'a> {
     hashes: Hashes<'a>,
     precision: usize,
+    messages: u8,
     keys: BTreeSet<Kid>,
     folded: Zeroizing<String>,
 }
@@ -130,6 +235,7 @@ impl<'a> Contents<'a> {
                 all: Zeroizing::default(),
             },
             precision: WORD_PRECISION,
+            messages: 0,
             keys: BTreeSet::new(),
             folded: Zeroizing::default(),
         }
@@ -138,6 +244,11 @@ impl<'a> Contents<'a> {
     /// Adds the keys of a row, whether or not it could be decrypted.
     pub fn add_keys(&mut self, keys: impl IntoIterator<Item = Kid>) {
         self.keys.extend(keys);
+    }
+
+    /// Notes how many of the block's messages it covers, together with the filters that it is added to.
+    pub fn set_messages(&mut self, messages: u8) {
+        self.messages = messages;
     }
 
     /// Adds the words and numbers of a text.
@@ -173,25 +284,19 @@ impl<'a> Contents<'a> {
         hashes.sort_unstable();
         hashes.dedup();
         let shape = Shape::of(hashes.len(), self.precision);
-        let words = if self.keys.iter().any(is_fenced) {
-            0
-        } else {
-            shape.words
-        };
+        let mut filter = Zeroizing::new(Vec::new());
+        if !self.keys.iter().any(is_fenced) {
+            filter.resize(shape.words, 0);
+            shape.fill(&mut filter, hashes, short(&owner).into());
+        }
         // The table knows these two.
         self.keys.retain(|kid| ![tenant, owner].contains(kid));
-        let mut block = vec![0; 1 + self.keys.len() + words].into_boxed_slice();
-        let (keys, filter) = block.split_at_mut(1 + self.keys.len());
-        let header = [(self.keys.len() << 8 | self.precision) as u32]
-            .into_iter()
-            .chain(self.keys.iter().map(short));
-        keys.iter_mut()
-            .zip(header)
-            .for_each(|(word, value)| *word = value);
-        if words > 0 {
-            shape.fill(filter, hashes, short(&owner).into());
-        }
-        Block(block)
+        let header = Header {
+            precision: self.precision as u8,
+            messages: self.messages,
+            ..Header::default()
+        };
+        Block::assemble(header, &Vec::from_iter(self.keys.iter().map(short)), &[&filter])
     }
 }
 
@@ -249,8 +354,50 @@ mod tests {
         contents.add_keys([tenant, owner, author]);
         contents.add_words("refund");
         let block = contents.into_block(tenant, owner, |kid| *kid == author);
-        assert_eq!(*block.0, [1 << 8 | 11, short(&author)]);
+        assert_eq!(*block.0, [1, 11, short(&author)]);
         assert!(block.is_unreadable() && block.may_match(&owner, &probe(&key, "parcel")));
+    }
+
+    const OWNER: Kid = Kid([2; 16]);
+
+    /// The block of one message, whose word and author have its number.
+    fn block_of_message(key: &SearchKey, number: u8, is_fenced: bool) -> Block {
+        let mut contents = Contents::new(key);
+        contents.add_keys([Kid([100 + number; 16])]);
+        contents.add_words(&word(number.into()));
+        contents.set_messages(number);
+        contents.into_block(Kid([1; 16]), OWNER, |_| is_fenced)
+    }
+
+    #[test]
+    fn a_block_keeps_the_terms_and_keys_of_a_few_additions() {
+        let key = key();
+        let may_have =
+            |block: &Block, number: u8| block.may_match(&OWNER, &probe(&key, &word(number.into())));
+        let mut block = block_of_message(&key, 1, false);
+        for number in 2..=1 + ADDITIONS_MAX {
+            assert!(block.grow_to(number.into()));
+            assert_eq!(block.behind_after(), Some(number - 1));
+            assert!(may_have(&block, number), "a message is missed until it is added");
+
+            block = block.with_addition(&block_of_message(&key, number, false));
+            assert!(!block.is_pending());
+            assert!((1..=number).all(|earlier| may_have(&block, earlier)));
+            assert_eq!(block.keys().len(), usize::from(number));
+        }
+        assert!((50..100).filter(|other| may_have(&block, *other)).count() < 5);
+        assert!(!block.grow_to(u64::from(ADDITIONS_MAX) + 2));
+    }
+
+    #[test]
+    fn an_addition_with_a_fenced_key_leaves_all_keys_and_no_hash() {
+        let key = key();
+        let mut block = block_of_message(&key, 1, false);
+        assert!(block.grow_to(2));
+        let mut block = block.with_addition(&block_of_message(&key, 2, true));
+        assert!(block.is_unreadable());
+        assert_eq!(block.keys(), [101, 102].map(|byte| short(&Kid([byte; 16]))));
+        assert!(!block.grow_to(3));
     }
 
     #[test]

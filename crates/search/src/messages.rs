@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use eunoe_core::data::{self, Activity, ActivityBefore, ChangesAfter, IndexStatus, Query as _};
+use eunoe_core::data::{self, Activity, ActivityBefore, ChangesAfter, IndexStatus, Query as _, RouteOf};
 use eunoe_core::{ShardRange, StateView};
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{ConversationId, Fault, Kid, Seq, TimeMs, VirtualShard, limits};
@@ -180,7 +180,10 @@ impl Table {
         }
         .run(view)?;
         for (_, id) in &changes {
-            self.mark(view, id)?;
+            let has_only_grown = RouteOf(*id)
+                .run(view)?
+                .is_some_and(|route| route.revised <= after);
+            self.mark(view, id, has_only_grown)?;
         }
         let reached = changes.get(STEP - 1).map_or(last, |(number, _)| *number);
         self.coverages(shards).for_each(|it| it.change = reached);
@@ -210,12 +213,13 @@ impl Table {
         let floor = older.get(STEP - 1).map_or(BOTTOM, |last| (last.time, last.id));
         self.coverages(shards)
             .for_each(|it| it.floor = it.floor.min(floor));
-        let marked = older.iter().try_for_each(|it| self.mark(view, &it.id));
+        let marked = older.iter().try_for_each(|it| self.mark(view, &it.id, false));
         marked.inspect_err(|_| self.clear(shards))
     }
 
     /// Makes a conversation's entry reflect the view, with the blocks that may have changed left to be built.
-    fn mark(&mut self, view: &dyn StateView, id: &ConversationId) -> Result<(), Fault> {
+    /// `has_only_grown` says that it got nothing but messages since the entry was last marked.
+    fn mark(&mut self, view: &dyn StateView, id: &ConversationId, has_only_grown: bool) -> Result<(), Fault> {
         let owner = id.kid();
         let shard = self.shard(id.shard());
         let floor = shard.coverage.map_or(TOP, |it| it.floor);
@@ -236,13 +240,17 @@ impl Table {
             entry.created = u32::try_from(row.created.0 / MINUTE_MS).unwrap_or(u32::MAX);
             entry.revisions = u32::try_from(head.revisions).unwrap_or(u32::MAX);
             // The last block has the new messages and the details.
-            entry.blocks.pop();
+            let last = block_of(head.last_seq);
+            let messages = head.last_seq.0 - last as u64 * BLOCK_MESSAGES;
+            let is_kept =
+                has_only_grown && entry.blocks.len() == last + 1 && entry.blocks[last].grow_to(messages);
+            if !is_kept {
+                entry.blocks.pop();
+            }
             if revised.len() == limits::PAGE_MAX {
                 entry.blocks.clear();
             }
-            entry
-                .blocks
-                .resize_with(block_of(head.last_seq) + 1, Block::default);
+            entry.blocks.resize_with(last + 1, Block::default);
             for (_, seq) in revised {
                 entry.blocks.get_mut(block_of(seq)).map(std::mem::take);
             }

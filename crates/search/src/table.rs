@@ -151,6 +151,8 @@ pub struct Pending {
     pub number: usize,
     /// Whether it is the owner's last block, which also covers a conversation's title, labels and fields.
     pub is_last: bool,
+    /// If the block only lacks later messages, the number of its messages that it covers.
+    pub behind_after: Option<u8>,
 }
 
 /// The entries of one tenant's conversations, or of its people.
@@ -216,13 +218,20 @@ impl Table {
             owner,
             number,
             is_last: number + 1 == blocks.len(),
+            behind_after: blocks[number].behind_after(),
         })
     }
 
-    /// Stores the block that [`Self::pending`] has just returned.
+    /// Stores the block, or the addition, that [`Self::pending`] has just asked for.
     pub fn fill(&mut self, pending: Pending, block: Block) {
         let shard = self.shard_mut(pending.owner.shard());
-        shard.update(pending.owner, |entry| entry.blocks[pending.number] = block);
+        shard.update(pending.owner, |entry| {
+            let own = &mut entry.blocks[pending.number];
+            *own = match pending.behind_after {
+                Some(_) => own.with_addition(&block),
+                None => block,
+            };
+        });
     }
 
     /// Removes the entry of an owner who has no rows any more.

@@ -28,7 +28,7 @@ impl Indexer {
                 .is_some_and(|it| matches!(it.state, KeyState::Erased { .. })))
     }
 
-    /// Adds the messages of a block. Returns false if the conversation is erased.
+    /// Adds the messages that a block lacks. Returns false if the conversation is erased.
     pub(super) fn add_conversation(
         &self,
         view: &dyn StateView,
@@ -39,8 +39,9 @@ impl Indexer {
         if self.is_erased(block.owner)? {
             return Ok(false);
         }
-        let mut next = block.number as u64 * BLOCK_MESSAGES + 1;
-        let mut end = next + BLOCK_MESSAGES;
+        let first = block.number as u64 * BLOCK_MESSAGES + 1;
+        let mut next = first + u64::from(block.behind_after.unwrap_or(0));
+        let mut end = first + BLOCK_MESSAGES;
         while next < end {
             let query = MessagesFrom {
                 id,
@@ -76,7 +77,8 @@ impl Indexer {
                 });
             }
         }
-        match block.is_last {
+        contents.set_messages(end.saturating_sub(first) as u8);
+        match block.is_last && block.behind_after.is_none() {
             true => self.add_details(view, id, contents),
             false => Ok(true),
         }

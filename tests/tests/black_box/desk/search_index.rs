@@ -182,6 +182,27 @@ async fn the_index_of_a_replica_answers_for_a_node_without_the_group() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_index_decrypts_only_the_new_message_of_a_conversation() {
+    let cluster = start("", false).await;
+    let shop = &shop(&cluster, 1).await;
+    // It excludes every conversation, so the search itself decrypts nothing.
+    let search = format!("search xylophone --before {} --node 2", days_ago(400));
+    // The group's journal, which tells messages from other changes, starts within a second of the first search.
+    until_true("the index adds one message alone", async || {
+        let before = metric(&cluster, 2, DECRYPTED).await;
+        shop.append("long", "support", "xylophone").await;
+        shop.run(&search).await;
+        until_gauge(&cluster, BUILDING, 0.0).await;
+        metric(&cluster, 2, DECRYPTED).await - before == 1.0
+    })
+    .await;
+    let (newest, _) = run(shop, "search xylophone --limit 1", "ref").await;
+    assert_eq!(newest, json!(["long"]));
+    let (older, _) = run(shop, &format!("search long{}", word(LONG - 1)), "seq").await;
+    assert_eq!(older, json!([LONG]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_erasure_wipes_the_hashes_of_its_person_and_rebuilds_nothing_else() {
     let cluster = start("", false).await;
     let shop = &shop(&cluster, CHATS).await;
