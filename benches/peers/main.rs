@@ -3,7 +3,7 @@
 //!
 //! For appends and pages, the messages are 512-byte texts spread over many conversations. All systems run
 //! concurrently and are measured in turn, so drift in the machine's speed favours none. The report gives the
-//! median and the range of the rounds. Only Eunoe uses TLS there.
+//! median and the range of the rounds. Only Eunoe and PostgreSQL use TLS.
 //!
 //! benches/README.md describes the live chat and the `EUNOE_BENCH_*` settings. `EUNOE_ETCD`,
 //! `EUNOE_NATS_SERVER`, `EUNOE_REDIS_SERVER` and `EUNOE_POSTGRES_BIN` locate the servers; `make bench-peers`
@@ -24,6 +24,7 @@ mod report;
 mod search;
 mod system;
 mod targets;
+mod tls;
 mod training;
 
 use disk::Files;
@@ -37,6 +38,7 @@ use postgres::{Postgres, StorageFormat};
 use redis::Redis;
 use report::Report;
 use system::{Failure, Workload};
+use tls::Certificates;
 
 /// Number of systems that are measured in turn.
 const SYSTEMS: usize = 8;
@@ -95,9 +97,10 @@ async fn compare_calls(eunoe: &Eunoe, plan: &Plan, record: &mut Record) -> Resul
     let etcd = Etcd::start(dir.path()).await?;
     let nats = Nats::start(dir.path()).await?;
     let redis = Redis::start(dir.path()).await?;
-    let postgres = postgres::Cluster::start("", &[]).await?;
-    let plain = Postgres::prepare(&postgres, StorageFormat::Plain).await?;
-    let encrypted = Postgres::prepare(&postgres, StorageFormat::Aes).await?;
+    let certificates = Certificates::of_node(eunoe.dir())?;
+    let postgres = postgres::Cluster::start_with_tls("", &certificates).await?;
+    let plain = Postgres::prepare(&postgres, &certificates, StorageFormat::Plain).await?;
+    let encrypted = Postgres::prepare(&postgres, &certificates, StorageFormat::Aes).await?;
     let streamed = eunoe.variant(Calls::Streamed);
     let unary = eunoe.variant(Calls::Unary);
     let batched = eunoe.variant(Calls::Batched);

@@ -17,6 +17,7 @@ use tokio_postgres::{Client, NoTls, Statement};
 use crate::system::{
     Failure, NODES, PAGE, Server, System, Workload, free_ports, program, run_load, wait_until_serving,
 };
+use crate::tls::Certificates;
 
 /// Maximum number of connections that a load uses. Each has one call in flight.
 const CONNECTIONS: usize = 256;
@@ -138,6 +139,16 @@ impl Cluster {
         })
     }
 
+    /// Starts it with TLS for clients and standbys.
+    pub(crate) async fn start_with_tls(extra: &str, certificates: &Certificates) -> Result<Self, Failure> {
+        let files = [
+            ("server.crt", &certificates.certificate[..]),
+            ("server.key", &certificates.key[..]),
+        ];
+        let settings = format!("ssl = on\nssl_min_protocol_version = 'TLSv1.3'\n{extra}");
+        Self::start(&settings, &files).await
+    }
+
     /// The primary's port.
     pub(crate) fn port(&self) -> u16 {
         self.port
@@ -146,6 +157,12 @@ impl Cluster {
     /// Connects to the primary without TLS.
     pub(crate) async fn connect(&self) -> Result<Client, Failure> {
         connect(&self.address).await
+    }
+
+    pub(crate) async fn connect_with_tls(&self, certificates: &Certificates) -> Result<Client, Failure> {
+        let (client, connection) = certificates.connect(self.port).await?;
+        tokio::spawn(connection);
+        Ok(client)
     }
 
     pub(crate) fn pids(&self) -> Vec<u32> {
@@ -199,12 +216,14 @@ impl StorageFormat {
         let text = match self {
             StorageFormat::Plain => "body",
             StorageFormat::Aes => {
-                "decrypt_iv(substr(body, 17), (SELECT key FROM keys WHERE author = $1), substr(body, 1, 16), \
+                "decrypt_iv(substr(body, 17), (SELECT key FROM keys WHERE keys.author = $1), substr(body, 1, 16), \
                  'aes-cbc')"
             }
         };
         let table = self.table();
-        format!("SELECT {text} FROM {table} WHERE conversation = $1 ORDER BY id DESC LIMIT {PAGE}")
+        format!(
+            "SELECT id, sent, author, {text} FROM {table} WHERE conversation = $1 ORDER BY id DESC LIMIT {PAGE}"
+        )
     }
 
     fn append(self) -> &'static str {
@@ -219,10 +238,15 @@ impl StorageFormat {
 }
 
 impl<'a> Postgres<'a> {
-    pub(crate) async fn prepare(cluster: &'a Cluster, storage: StorageFormat) -> Result<Self, Failure> {
+    pub(crate) async fn prepare(
+        cluster: &'a Cluster,
+        certificates: &Certificates,
+        storage: StorageFormat,
+    ) -> Result<Self, Failure> {
         let table = storage.table();
         let mut tables = format!(
-            "CREATE TABLE {table} (conversation int, id bigserial, body bytea NOT NULL, PRIMARY KEY (conversation, id));"
+            "CREATE TABLE {table} (conversation int, id bigserial, sent timestamptz NOT NULL DEFAULT now(), \
+             author text NOT NULL DEFAULT 'visitor', body bytea NOT NULL, PRIMARY KEY (conversation, id));"
         );
         if storage == StorageFormat::Aes {
             tables.push_str(
@@ -233,7 +257,7 @@ impl<'a> Postgres<'a> {
         connect(&cluster.address).await?.batch_execute(&tables).await?;
         let mut connections = Vec::with_capacity(CONNECTIONS);
         for _ in 0..CONNECTIONS {
-            let client = connect(&cluster.address).await?;
+            let client = cluster.connect_with_tls(certificates).await?;
             connections.push(Connection {
                 append: client.prepare(storage.append()).await?,
                 page: client.prepare(&storage.page()).await?,

@@ -12,14 +12,14 @@ use eunoe_benches::record::Record;
 use rustix::process::{Resource, getrlimit, setrlimit};
 use serde_json::json;
 
-use super::competition::Competition;
+use super::competition::{Competition, Sessions};
 use super::eunoe::Population;
 use super::postgres::Postgres;
 use super::subscribers::Subscribers;
 use super::table::{self, Measured};
-use super::tls::Certificates;
 use crate::plan::{Part, Plan};
 use crate::system::Failure;
+use crate::tls::Certificates;
 
 /// The rates at which the medians are compared.
 pub(crate) const LIGHT_RATES: [f64; 2] = [100.0, 400.0];
@@ -122,7 +122,7 @@ async fn with_competition(
     cluster.start_again().await;
     match population.subscribe(cluster, Subscribers::Feeds).await {
         Ok(chat) => {
-            let _competition = Competition::start();
+            let _competition = Competition::start(Sessions::Shared)?;
             turn(&mut eunoe, plan, async |rate, length| {
                 chat.run(rate, length).await
             })
@@ -131,12 +131,12 @@ async fn with_competition(
         Err(error) => eunoe.ramp.obstacle = Some(error.to_string()),
     }
     cluster.stop().await;
-    let _competition = Competition::start();
+    let _competition = Competition::start(Sessions::OneEach)?;
     turn(&mut postgres, plan, async |rate, length| {
         peer.single.run(rate, length).await
     })
     .await;
-    table::print("live chat with a busy thread on each core", &[&eunoe, &postgres]);
+    table::print("live chat with a busy process on each core", &[&eunoe, &postgres]);
     if let Some((ours, theirs)) = eunoe.ramp.score().zip(postgres.ramp.score()) {
         println!("\nEunoe's score ÷ PostgreSQL's: {:.2}", ours.rate / theirs.rate);
     }

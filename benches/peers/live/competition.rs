@@ -1,29 +1,45 @@
 //! A competing load on every core.
+//!
+//! A busy process must weigh as much as one thread or process of the measured system. With `sched_autogroup_enabled`,
+//! Linux shares the cores between sessions first. Eunoe's nodes stay in the benchmark's session, while each of
+//! PostgreSQL's processes starts its own, and would get as much as all busy processes together.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::io;
+use std::process::{Child, Command};
 use std::thread;
 
-/// One busy thread for each core, until this is dropped. Their CPU time counts as the client's.
-pub(super) struct Competition(Arc<AtomicBool>);
+/// It ends with the benchmark, even if that is killed.
+const SPIN: &str = "while kill -0 $PPID; do n=0; while [ $((n += 1)) -lt 10000 ]; do :; done; done";
+
+/// Where the measured system's processes run, and so the busy ones.
+#[derive(Clone, Copy)]
+pub(super) enum Sessions {
+    Shared,
+    OneEach,
+}
+
+/// One busy process for each core, until this is dropped.
+pub(super) struct Competition(Vec<Child>);
 
 impl Competition {
-    pub(super) fn start() -> Self {
-        let is_stopped = Arc::new(AtomicBool::new(false));
-        for _ in 0..thread::available_parallelism().map_or(1, usize::from) {
-            let is_stopped = Arc::clone(&is_stopped);
-            thread::spawn(move || {
-                while !is_stopped.load(Ordering::Relaxed) {
-                    std::hint::black_box((0..10_000_u64).map(std::hint::black_box).sum::<u64>());
-                }
-            });
+    pub(super) fn start(sessions: Sessions) -> io::Result<Self> {
+        let launcher = match sessions {
+            Sessions::Shared => "env",
+            Sessions::OneEach => "setsid",
+        };
+        let mut competition = Self(Vec::new());
+        for _ in 0..thread::available_parallelism()?.get() {
+            let busy = Command::new(launcher).args(["sh", "-c", SPIN]).spawn()?;
+            competition.0.push(busy);
         }
-        Self(is_stopped)
+        Ok(competition)
     }
 }
 
 impl Drop for Competition {
     fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
+        for busy in &mut self.0 {
+            let _already_gone = busy.kill().and_then(|()| busy.wait());
+        }
     }
 }

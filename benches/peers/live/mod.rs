@@ -14,7 +14,6 @@ pub(crate) mod quick;
 pub(crate) mod scale;
 mod subscribers;
 mod table;
-mod tls;
 mod work;
 
 pub(crate) use comparison::{Comparison, LIGHT_RATES, run, with_own_connections};

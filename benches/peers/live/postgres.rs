@@ -15,15 +15,15 @@ use tokio_postgres::{AsyncMessage, Client, Row, Statement};
 
 use super::postgres_batches::{Batched, Store};
 use super::postgres_wal;
-use super::tls::Certificates;
 use crate::plan::Plan;
 use crate::postgres::Cluster;
 use crate::system::{Failure, NODES, PAGE, wait_until_serving};
+use crate::tls::Certificates;
 
 /// Enough for group commit. More backends only compete for the cores.
 const POOL: usize = 32;
-const SETTINGS: &str = "ssl = on\nssl_min_protocol_version = 'TLSv1.3'\njit = off\nrandom_page_cost = 1.1\n\
-                        checkpoint_timeout = 30min\nplan_cache_mode = force_generic_plan\n";
+const SETTINGS: &str = "jit = off\nrandom_page_cost = 1.1\ncheckpoint_timeout = 30min\n\
+                        plan_cache_mode = force_generic_plan\n";
 const STANDBYS: &str = "SELECT pid FROM pg_stat_replication JOIN pg_stat_ssl USING (pid) \
                         WHERE ssl AND sync_state = 'quorum' AND replay_lsn >= pg_current_wal_flush_lsn()";
 
@@ -52,22 +52,13 @@ pub(super) struct Postgres {
 
 impl Postgres {
     pub(super) async fn start(certificates: &Certificates, plan: &Plan) -> Result<Self, Failure> {
-        let files = [
-            ("server.crt", &certificates.certificate[..]),
-            ("server.key", &certificates.key[..]),
-        ];
-        let cluster = Cluster::start(SETTINGS, &files).await?;
-        let connect = async || {
-            let (client, connection) = certificates.connect(cluster.port()).await?;
-            tokio::spawn(connection);
-            Ok::<_, Failure>(client)
-        };
-        let primary = connect().await?;
+        let cluster = Cluster::start_with_tls(SETTINGS, certificates).await?;
+        let primary = cluster.connect_with_tls(certificates).await?;
         populate(&primary, plan).await?;
         postgres_wal::preallocate(&cluster, &primary).await?;
         let mut sessions = Vec::with_capacity(POOL);
         for _ in 0..POOL {
-            sessions.push(Session::prepare(connect().await?).await?);
+            sessions.push(Session::prepare(cluster.connect_with_tls(certificates).await?).await?);
         }
         let deliveries = Arc::new(Deliveries::new(plan.conversations, plan.history()));
         let mut gateways = Vec::new();

@@ -21,15 +21,15 @@ use crate::system::Failure;
 const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
 
 /// A server's certificate and key as PEM, and a client that trusts them.
-pub(super) struct Certificates {
-    pub(super) certificate: Vec<u8>,
-    pub(super) key: Vec<u8>,
+pub(crate) struct Certificates {
+    pub(crate) certificate: Vec<u8>,
+    pub(crate) key: Vec<u8>,
     connector: TlsConnector,
 }
 
 impl Certificates {
     /// Reads those of the first node of a development cluster.
-    pub(super) fn of_node(cluster_dir: &Path) -> Result<Self, Failure> {
+    pub(crate) fn of_node(cluster_dir: &Path) -> Result<Self, Failure> {
         let read = |name: &str| fs::read(cluster_dir.join("tls").join(name));
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_slice(&read("ca.pem")?)?)?;
@@ -44,7 +44,7 @@ impl Certificates {
         })
     }
 
-    pub(super) async fn connect(
+    pub(crate) async fn connect(
         &self,
         port: u16,
     ) -> Result<(Client, Connection<TlsStream<TcpStream>, NoTlsStream>), Failure> {
