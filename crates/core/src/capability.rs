@@ -191,6 +191,8 @@ capabilities! {
         RowDeletion,
         /// The manifest of key trees identifies the start of their epoch.
         EpochStarts,
+        /// The head of a new conversation keeps the ids of its first messages.
+        ShortIds,
     }
 }
 

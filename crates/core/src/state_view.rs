@@ -41,6 +41,12 @@ pub trait StateView {
         Ok(value)
     }
 
+    /// Returns the value stored under `key` if it has a form that `is_new` accepts. A replica's answer has no trace of
+    /// any other, so a query can read a new form of a row and still read the same as its earlier release.
+    fn get_new_form(&self, key: &[u8], is_new: fn(&[u8]) -> bool) -> Result<Option<Vec<u8>>, Fault> {
+        Ok(self.get(key)?.filter(|value| is_new(value)))
+    }
+
     /// Returns the rows of a range, in the requested order.
     fn scan(&self, range: &ScanRange<'_>) -> Result<Vec<Row>, Fault>;
 

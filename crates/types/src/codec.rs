@@ -98,6 +98,7 @@ impl Encoder {
 }
 
 /// Reads values one after another; fixed and prefixed bytes are borrowed from the input.
+#[derive(Clone)]
 pub struct Decoder<'a> {
     rest: &'a [u8],
 }

@@ -68,7 +68,9 @@ fn add_command(evidence: &mut Evidence, group: u32, command: &[u8]) -> Option<()
     }
     for operation in data::decode_command(command).ok()? {
         match operation.without_version().clone() {
-            Operation::Create(create) => evidence.contents.add_create(&create),
+            Operation::Create(create) | Operation::CreateWithShortIds(create) => {
+                evidence.contents.add_create(&create)
+            }
             Operation::Append(append) | Operation::AppendWith(append, _) => {
                 evidence.contents.add_append(&append)
             }

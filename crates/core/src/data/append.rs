@@ -7,12 +7,12 @@ use super::apply::{Answer, index_owner, participant_number};
 use super::attach;
 use super::command::{Append, KeySetRef, ParticipantRef, Predecessor, Section};
 use super::last_head::LastHead;
+use super::message_ids;
 use super::parent::row::Parent;
 use super::purge;
-use super::query::message_seq;
 use super::reply::{Appended, Rejection, Reply};
 use super::revision_state::RevisionState;
-use super::row::{ConversationState, HeadRow, KeySetRow, MessageFields, MessageIdRow, MessageRow};
+use super::row::{ConversationState, HeadRow, KeySetRow, MessageFields, MessageRow};
 use crate::Txn;
 
 /// Number of recent key sets that an inline set is compared with before it gets a new number. Sets recur for
@@ -29,9 +29,7 @@ pub(super) fn append(
     let Some(mut head) = last.read(txn, &message.conversation)? else {
         return Ok(Err(Rejection::NoSuchConversation));
     };
-    let id_key = MessageIdRow::key(&message.conversation, &message.id);
-    if let Some(bytes) = txn.get(&id_key)? {
-        let seq = MessageIdRow::decode(&bytes)?.seq;
+    if let Some(seq) = message_ids::find::<Fault>(txn, &message.conversation, &head, &message.id)? {
         return Ok(Ok(Reply::AppendedBefore { seq }));
     }
     let is_annotation = Parent::is_annotated(parent);
@@ -75,7 +73,7 @@ pub(super) fn append(
     });
     attach::link(txn, &message.conversation, seq, &message.attachments)?;
     txn.put(MessageRow::key(&message.conversation, head.last_seq), row);
-    txn.put(id_key, MessageIdRow { seq: head.last_seq }.encode());
+    message_ids::add(txn, &message.conversation, &mut head, &message.id);
     let appended = Appended {
         seq,
         time: head.last_time,
@@ -90,7 +88,7 @@ pub(super) fn append(
 /// Runs the checks that can reject a message, before the first write.
 fn check(txn: &Txn<'_>, message: &Append<'_>, head: &HeadRow) -> Result<Result<(), Rejection>, Fault> {
     if let Some(after) = &message.after
-        && !is_stored(txn, &message.conversation, after)?
+        && !is_stored(txn, &message.conversation, head, after)?
     {
         return Ok(Err(Rejection::OutOfOrder));
     }
@@ -125,8 +123,13 @@ fn check(txn: &Txn<'_>, message: &Append<'_>, head: &HeadRow) -> Result<Result<(
     )
 }
 
-fn is_stored(txn: &Txn<'_>, conversation: &ConversationId, message: &Predecessor) -> Result<bool, Fault> {
-    let seq = message_seq(txn, conversation, &message.id)?;
+fn is_stored(
+    txn: &Txn<'_>,
+    conversation: &ConversationId,
+    head: &HeadRow,
+    message: &Predecessor,
+) -> Result<bool, Fault> {
+    let seq = message_ids::find::<Fault>(txn, conversation, head, &message.id)?;
     let Some((seq, expected)) = seq.zip(message.fingerprint) else {
         return Ok(seq.is_some());
     };

@@ -7,6 +7,7 @@ use super::command::{CreateConversation, NewParticipant, Operation, decode_comma
 use super::desk::index::{Changed, Extent};
 use super::effects::{self, Hints};
 use super::last_head::LastHead;
+use super::message_ids::ShortIds;
 use super::purge_row::ClosedConversation;
 use super::query::head;
 use super::reply::{Rejection, Reply, encode_replies};
@@ -43,7 +44,8 @@ impl Machine for DataMachine {
                 last.write(txn);
             }
             let answer = match operation {
-                Operation::Create(new) => create(txn, new)?,
+                Operation::Create(new) => create(txn, new, None)?,
+                Operation::CreateWithShortIds(new) => create(txn, new, Some(ShortIds::default()))?,
                 Operation::Append(message) => append::append(txn, &mut last, message, None)?,
                 Operation::Close { conversation, time } => close(txn, conversation, *time)?,
                 Operation::Purge(request) => purge::purge(txn, request, &mut Vec::new())?,
@@ -104,7 +106,7 @@ impl Operation<'_> {
     /// purged data was already unreadable, and neither does an upload that no message refers to.
     pub(super) fn conversation(&self) -> Option<ConversationId> {
         match self {
-            Operation::Create(new) => Some(new.id),
+            Operation::Create(new) | Operation::CreateWithShortIds(new) => Some(new.id),
             Operation::Append(message) | Operation::AppendWith(message, _) => Some(message.conversation),
             Operation::Close { conversation, .. } | Operation::Desk(conversation, _) => Some(*conversation),
             Operation::Edit(edit) | Operation::Rectify(edit) => Some(edit.conversation),
@@ -125,7 +127,11 @@ impl Operation<'_> {
     }
 }
 
-fn create(txn: &mut Txn<'_>, new: &CreateConversation<'_>) -> Result<Answer, Fault> {
+fn create(
+    txn: &mut Txn<'_>,
+    new: &CreateConversation<'_>,
+    short_ids: Option<ShortIds>,
+) -> Result<Answer, Fault> {
     let mut is_erased = purge::is_erased(txn, &new.id.kid())?;
     for participant in &new.participants {
         is_erased |= purge::is_erased(txn, &participant.kid)?;
@@ -160,6 +166,7 @@ fn create(txn: &mut Txn<'_>, new: &CreateConversation<'_>) -> Result<Answer, Fau
         key_sets: 0,
         usable: UsableKeySets::default(),
         revisions: 0,
+        short_ids,
         state: ConversationState::Open,
         before_annotations: None,
     };

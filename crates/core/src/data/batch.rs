@@ -6,7 +6,8 @@ use super::append_options::AppendOptions;
 use super::apply::Answer;
 use super::command::Append;
 use super::desk::apply::append_with;
-use super::query::{head, message_seq};
+use super::message_ids;
+use super::query::head;
 use super::reply::{Rejection, Reply};
 use crate::Txn;
 use crate::encoding::Field;
@@ -61,7 +62,12 @@ pub(super) fn append(txn: &mut Txn<'_>, batch: &Batch<'_>) -> Result<Answer, Fau
     };
     let mut stored = Vec::new();
     for (message, _) in &batch.messages {
-        stored.extend(message_seq(txn, &batch.conversation, &message.id)?);
+        stored.extend(message_ids::find::<Fault>(
+            txn,
+            &batch.conversation,
+            &head,
+            &message.id,
+        )?);
     }
     match stored.last() {
         Some(&seq) if stored.len() == batch.messages.len() => return Ok(Ok(Reply::AppendedBefore { seq })),

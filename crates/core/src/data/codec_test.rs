@@ -125,8 +125,13 @@ fn head_row() -> impl Strategy<Value = HeadRow> {
     ];
     let counts = any::<([u32; 6], u64)>();
     let times = (time(), prop::option::of(time()));
-    (any::<u64>(), times, counts, state).prop_map(
-        |(last_seq, (last_time, before_annotations), (counts, revisions), state)| {
+    let short_ids = vec(any::<[u8; 16]>(), 0..70).prop_map(|ids| {
+        let mut short_ids = super::ShortIds::default();
+        ids.into_iter().for_each(|id| _ = short_ids.push(&MessageId(id)));
+        short_ids
+    });
+    (any::<u64>(), times, counts, prop::option::of(short_ids), state).prop_map(
+        |(last_seq, (last_time, before_annotations), (counts, revisions), short_ids, state)| {
             let [participants, key_sets, day, newest_from, from, erased_before] = counts;
             HeadRow {
                 last_seq: Seq(last_seq),
@@ -140,6 +145,7 @@ fn head_row() -> impl Strategy<Value = HeadRow> {
                     from,
                     erased_before,
                 },
+                short_ids,
                 state,
                 before_annotations,
             }

@@ -21,6 +21,8 @@ use crate::record::{RecordWrite, Writes};
 pub enum Operation<'a> {
     /// Creates a conversation, unless it already exists.
     Create(CreateConversation<'a>),
+    /// Like [`Create`](Self::Create), and the conversation's head keeps its first message ids.
+    CreateWithShortIds(CreateConversation<'a>),
     /// Appends a message, unless it already exists.
     Append(Append<'a>),
     /// Closes a conversation: it stays readable but rejects appends.
@@ -73,6 +75,7 @@ variants! {
         1 => Create(create),
         2 => Append(append),
         3 => Close { conversation, time },
+        4 => CreateWithShortIds(create),
         10 => Purge(purge),
         11 => ListedPurge(purge),
         12 => DeleteErased(purge),

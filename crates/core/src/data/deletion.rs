@@ -12,7 +12,7 @@ use super::desk::row::DeskRow;
 use super::placeholders::Placeholders;
 use super::query::{head, purged};
 use super::reply::{Rejection, Reply};
-use super::row::{KeySetRow, SubjectRow};
+use super::row::{HeadRow, KeySetRow, SubjectRow};
 use crate::encoding::{Trailing, row};
 use crate::state_view::decoded;
 use crate::{StateView, Txn, table};
@@ -83,6 +83,7 @@ pub(super) fn refuses(view: &dyn StateView, operation: &Operation<'_>) -> Result
         Operation::DropUpload(upload) => upload.conversation,
         Operation::AtVersion(_, inner) => return refuses(view, inner),
         Operation::Create(_)
+        | Operation::CreateWithShortIds(_)
         | Operation::Close { .. }
         | Operation::Desk(..)
         | Operation::RaiseVersion(_)
@@ -134,13 +135,16 @@ fn delete_conversation(
     budget: &mut usize,
 ) -> Result<Option<Vec<u8>>, Fault> {
     let id = ConversationId(kid.0);
-    let Some(head) = head(txn, &id)? else {
+    let Some(mut head) = head(txn, &id)? else {
         return Ok(None);
     };
     let mut desk = DeskRow::read(txn, &id)?;
     if desk.placeholders.is_none() {
         desk.placeholders = Some(Placeholders::of(&head));
         txn.put(DeskRow::key(&id), desk.encode());
+    }
+    if head.short_ids.take().is_some() {
+        txn.put(HeadRow::key(&id), head.encode());
     }
     let first_key_set = KeySetRow::key(&id, 0);
     let after = after.unwrap_or(&first_key_set);

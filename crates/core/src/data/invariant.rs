@@ -6,6 +6,7 @@ use super::attachment::{AttachmentRow, ChunkRow, UploadRow};
 use super::deletion::{self, DeletionRow};
 use super::desk::row::DeskRow;
 use super::key_set_use::OutOfOrderUse;
+use super::message_ids::ShortIds;
 use super::parent;
 use super::purge_row::{ClosedConversation, PurgeRow, erased_marker_key};
 use super::revision_state::{EditRow, RevisionRow, RevisionState};
@@ -119,6 +120,10 @@ fn head(pass: &mut Pass, view: &dyn StateView, id: &ConversationId, value: &[u8]
             last.is_none_or(matches) && head.activity() <= head.last_time,
             Rule::TimesRise,
         );
+    }
+    if let Some(ids) = &head.short_ids {
+        let expected = head.last_seq.0.min(ShortIds::MAX);
+        pass.expect(has_rows && ids.count() == expected, Rule::MessageIdsIndexed);
     }
     if let Some(last) = head.participants.checked_sub(1) {
         let found_row = row_exists(view, &ParticipantRow::key(id, last))?;
@@ -285,11 +290,14 @@ fn message(
             pass.expect(used, Rule::OutOfOrderUsesListed);
         }
     }
-    let index = related_row(view, &MessageIdRow::key(id, &row.id), MessageIdRow::decode)?;
-    pass.expect(
-        index.is_some_and(|index| index.seq == seq),
-        Rule::MessageIdsIndexed,
-    );
+    let is_indexed = if head.has_id_row(seq) {
+        let index = related_row(view, &MessageIdRow::key(id, &row.id), MessageIdRow::decode)?;
+        index.is_some_and(|index| index.seq == seq)
+    } else {
+        let mut candidates = head.short_ids.iter().flat_map(|ids| ids.candidates(&row.id));
+        candidates.any(|candidate| candidate == seq)
+    };
+    pass.expect(is_indexed, Rule::MessageIdsIndexed);
     if let Some(link) = row.parent {
         parent::invariant::check_child(pass, view, *id, seq, link)?;
     }

@@ -47,7 +47,7 @@ pub fn without_erased_ciphertext(view: &dyn StateView, command: &[u8]) -> Result
 /// Empties an operation's ciphertext if it uses an erased key, and returns whether it does.
 fn empty(txn: &Txn<'_>, operation: &mut Operation<'_>) -> Result<bool, Fault> {
     match operation {
-        Operation::Create(new) => {
+        Operation::Create(new) | Operation::CreateWithShortIds(new) => {
             let mut is_late = is_erased(txn, &new.id.kid())?;
             for participant in &new.participants {
                 is_late |= is_erased(txn, &participant.kid)?;

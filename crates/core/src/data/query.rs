@@ -3,9 +3,10 @@
 use eunoe_types::{AttachmentId, ConversationId, Fault, Kid, MessageId, RetentionClass, Seq, TimeMs, limits};
 
 use super::attachment::{AttachmentRow, ChunkRow, UploadRow};
+use super::message_ids;
 use super::purge_row::{ClosedConversation, PurgeRow};
 use super::revision_state::{EditRow, RevisionRow};
-use super::row::{ConversationRow, HeadRow, KeySetRow, MessageIdRow, MessageRow, ParticipantRow, SubjectRow};
+use super::row::{ConversationRow, HeadRow, KeySetRow, MessageRow, ParticipantRow, SubjectRow};
 use crate::state_view::decoded;
 use crate::{ScanRange, StateView, table};
 
@@ -84,7 +85,12 @@ pub fn message_seq(
     id: &ConversationId,
     message: &MessageId,
 ) -> Result<Option<Seq>, Fault> {
-    Ok(decoded(view, &MessageIdRow::key(id, message), MessageIdRow::decode)?.map(|row| row.seq))
+    // A damaged head must fail the query.
+    let has_short_ids = |head: &[u8]| !HeadRow::decode(head).is_ok_and(|head| head.short_ids.is_none());
+    match view.get_new_form(&HeadRow::key(id), has_short_ids)? {
+        Some(head) => message_ids::find(view, id, &HeadRow::decode(&head)?, message),
+        None => message_ids::find_own_row(view, id, message),
+    }
 }
 
 /// Returns an applied edit by its request id.

@@ -7,10 +7,11 @@ use super::apply::Answer;
 use super::attach::{self, AttachmentLink};
 use super::command::Section;
 use super::key_set_use::OutOfOrderUse;
+use super::message_ids;
 use super::query::{head, message};
 use super::reply::{Edited, Redacted, Rejection, Reply};
 use super::revision_state::{EditRow, RedactionReason, RevisionRow, RevisionState};
-use super::row::{ConversationState, HeadRow, MessageIdRow, MessageRow, StoredSection};
+use super::row::{ConversationState, HeadRow, MessageRow, StoredSection};
 use crate::Txn;
 use crate::encoding::{List, fields};
 
@@ -66,10 +67,9 @@ pub(super) fn edit(txn: &mut Txn<'_>, edit: &Edit<'_>, is_rectification: bool) -
     let Some(mut head) = head(txn, id)? else {
         return Ok(Err(Rejection::NoSuchConversation));
     };
-    let Some(seq) = txn.decoded(&MessageIdRow::key(id, &edit.message), MessageIdRow::decode)? else {
+    let Some(seq) = message_ids::find::<Fault>(txn, id, &head, &edit.message)? else {
         return Ok(Err(Rejection::NoSuchMessage));
     };
-    let seq = seq.seq;
     let edit_key = EditRow::key(id, &edit.id);
     if let Some(known) = txn.decoded(&edit_key, EditRow::decode)? {
         return Ok(replay(seq, &known));

@@ -46,6 +46,7 @@ fn change(txn: &mut Txn<'_>, operation: &Operation<'_>) -> Result<Answer, Fault>
         Operation::Redact(redact) => revise::redact(txn, redact),
         Operation::Desk(conversation, action) => desk::apply::change(txn, conversation, action),
         Operation::Create(_)
+        | Operation::CreateWithShortIds(_)
         | Operation::Append(_)
         | Operation::AppendWith(..)
         | Operation::Batch(_)

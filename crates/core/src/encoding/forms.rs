@@ -91,6 +91,28 @@ impl<'a, T: Field<'a>> Form<'a, Option<T>> for Trailing {
     }
 }
 
+/// A field that a later cluster version inserted before an enum. It starts with this tag, which the enum must never
+/// use. A row without it has its earlier bytes.
+pub(crate) struct Inserted(pub(crate) u8);
+
+impl<'a, T: Field<'a>> Form<'a, Option<T>> for Inserted {
+    #[inline]
+    fn put_as(&self, value: &Option<T>, e: &mut Encoder) {
+        if let Some(value) = value {
+            value.put(e.u8(self.0));
+        }
+    }
+
+    #[inline]
+    fn take_as(&self, d: &mut Decoder<'a>) -> Result<Option<T>, DecodeError> {
+        if d.peek()? != self.0 {
+            return Ok(None);
+        }
+        d.u8()?;
+        T::take(d).map(Some)
+    }
+}
+
 /// An optional number that is never 0, such as a sequence number. `None` is stored as 0.
 pub(crate) struct ZeroIsNone;
 

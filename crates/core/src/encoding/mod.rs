@@ -21,7 +21,7 @@ mod forms;
 mod values;
 
 use eunoe_types::{DecodeError, Decoder, Encoder};
-pub(crate) use forms::{AtMost, Checked, Form, List, OneOf, Plain, PlusOne, Trailing, ZeroIsNone};
+pub(crate) use forms::{AtMost, Checked, Form, Inserted, List, OneOf, Plain, PlusOne, Trailing, ZeroIsNone};
 
 /// A value with one encoding. It may borrow from the input `'a`.
 pub(crate) trait Field<'a>: Sized {

@@ -227,12 +227,12 @@ async fn a_live_delivery_has_no_barrier_of_its_own() {
     assert!((1.0..1.75).contains(&rounds), "{rounds} rounds for each message");
 }
 
-/// Each replica looks up the request id, and writes the message, its id, the head and its applied position. The rest
-/// is allowed for the nodes' timers.
+/// Each replica writes the message, the head and its applied position. For the 58 messages beyond the ids that the head
+/// keeps, it also looks up and writes a row for the id. The rest is allowed for the nodes' timers.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_live_message_takes_few_lookups_and_rows_and_one_decryption() {
     let counted = Box::pin(count_live_chat([LOOKUPS, ROWS, DECRYPTIONS], false)).await;
-    for (count, allowed) in counted.into_iter().zip([1.0..=5.0, 4.0..=13.0, 1.0..=1.1]) {
+    for (count, allowed) in counted.into_iter().zip([1.0..=4.0, 4.0..=11.9, 1.0..=1.1]) {
         assert!(
             allowed.contains(&count),
             "{counted:?} lookups, rows and decryptions"

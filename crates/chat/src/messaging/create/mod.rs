@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::SubmitError;
+use eunoe_core::Capability;
 use eunoe_core::data::{
     self, ConversationState, CreateConversation, NewParticipant, Operation, ParticipantKind, Profile, Reply,
 };
@@ -416,7 +417,7 @@ impl ChatService {
                 sealed: encrypted,
             })
             .collect();
-        let operation = data::encode_operation(&Operation::Create(CreateConversation {
+        let create = CreateConversation {
             id: *id,
             profile: new.profile,
             principal: principal.unwrap_or(id.kid()),
@@ -426,8 +427,13 @@ impl ChatService {
             purposes: new.purposes.iter().map(String::as_str).collect(),
             sealed: &encrypted.naming,
             participants,
-        }));
-        Ok((operation, encrypted))
+        };
+        let control = self.context.groups.control();
+        let operation = match control.with_view(|view| Capability::ShortIds.is_enabled(view))?? {
+            true => Operation::CreateWithShortIds(create),
+            false => Operation::Create(create),
+        };
+        Ok((data::encode_operation(&operation), encrypted))
     }
 
     /// Builds the view of a newly created conversation from the request, as a read would return it.

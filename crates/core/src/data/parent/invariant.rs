@@ -4,7 +4,8 @@ use eunoe_types::{ConversationId, Seq};
 
 use super::row::{ChildEntry, Parent};
 use crate::StateView;
-use crate::data::row::{MessageIdRow, MessageRow};
+use crate::data::message_ids;
+use crate::data::row::{HeadRow, MessageRow};
 use crate::invariant::Invariant as Rule;
 use crate::invariant::checks::{Pass, Unchecked, related_row, row_exists};
 
@@ -15,14 +16,13 @@ fn entry_of(
     child: Seq,
     parent: Parent,
 ) -> Result<Option<ChildEntry>, Unchecked> {
-    let found = related_row(
-        view,
-        &MessageIdRow::key(&conversation, &parent.id),
-        MessageIdRow::decode,
-    )?;
-    Ok(found.filter(|it| it.seq < child).map(|it| ChildEntry {
+    let Some(head) = related_row(view, &HeadRow::key(&conversation), HeadRow::decode)? else {
+        return Ok(None);
+    };
+    let found = message_ids::find::<Unchecked>(view, &conversation, &head, &parent.id)?;
+    Ok(found.filter(|seq| *seq < child).map(|seq| ChildEntry {
         conversation,
-        parent: it.seq,
+        parent: seq,
         kind: parent.kind,
         child,
     }))

@@ -45,6 +45,11 @@ impl StateView for Recorder<'_> {
         Ok(self.record(key, self.view.get_start(key, bytes)?))
     }
 
+    fn get_new_form(&self, key: &[u8], is_new: fn(&[u8]) -> bool) -> Result<Option<Vec<u8>>, Fault> {
+        let value = self.view.get_new_form(key, is_new)?;
+        Ok(value.and_then(|value| self.record(key, Some(value))))
+    }
+
     fn scan(&self, range: &ScanRange<'_>) -> Result<Vec<Row>, Fault> {
         let rows = self.view.scan(range)?;
         let mut e = self.transcript.borrow_mut();
@@ -96,6 +101,15 @@ impl StateView for Replay<'_> {
         let value = d.flag()?.then(|| d.bytes()).transpose()?;
         value.map_or(Ok(()), |value| self.note(key, value))?;
         Ok(value.map(<[u8]>::to_vec))
+    }
+
+    /// The query's next read must have another key.
+    fn get_new_form(&self, key: &[u8], _: fn(&[u8]) -> bool) -> Result<Option<Vec<u8>>, Fault> {
+        let mut ahead = self.transcript.borrow().clone();
+        match Self::expect(&mut ahead, key) {
+            Ok(()) => self.get(key),
+            Err(_) => Ok(None),
+        }
     }
 
     fn scan(&self, range: &ScanRange<'_>) -> Result<Vec<Row>, Fault> {

@@ -6,7 +6,8 @@ use eunoe_types::{
     ConversationId, Day, DecodeError, Decoder, Encoder, KeyRefs, Kid, RetentionClass, Seq, TimeMs, limits,
 };
 
-use crate::encoding::{List, PlusOne, Trailing, fields, row, value, variants};
+use super::message_ids::ShortIds;
+use crate::encoding::{Inserted, List, PlusOne, Trailing, fields, row, value, variants};
 use crate::{FORMAT, known_format, table};
 
 pub(super) use message::MessageFields;
@@ -125,6 +126,8 @@ pub struct HeadRow {
     pub usable: UsableKeySets,
     /// Number of message revisions. They are numbered from 1.
     pub revisions: u64,
+    /// `None` if all ids have rows of their own, or the conversation's messages are deleted.
+    pub short_ids: Option<ShortIds>,
     /// Open or closed.
     pub state: ConversationState,
     /// If the last message is an annotation, the time of the last one that is not.
@@ -139,6 +142,7 @@ row! {
         key_sets,
         revisions,
         usable,
+        short_ids: Inserted(0xff),
         state,
         before_annotations: Trailing,
     }

@@ -44,7 +44,7 @@ fn delete_all(rows: &mut Rows, erased: &[Kid]) {
 }
 
 /// A message of the day that its number falls on, with a hundred on each.
-fn sealed(id: ConversationId, number: u16) -> Append<'static> {
+pub(super) fn sealed(id: ConversationId, number: u16) -> Append<'static> {
     let day = u32::from(number / 100);
     Append {
         sections: vec![Section {

@@ -18,8 +18,13 @@ pub(crate) fn conversation_id() -> impl Strategy<Value = ConversationId> {
     (1u8..=3).prop_map(|byte| ConversationId([byte; 16]))
 }
 
+/// Many start with the same bytes, which is all that a head keeps of them.
 fn message_id() -> impl Strategy<Value = MessageId> {
-    (1u8..=12).prop_map(|byte| MessageId([byte; 16]))
+    (1u8..=12).prop_map(|byte| {
+        let mut id = [byte; 16];
+        id[..2].fill(byte % 4);
+        MessageId(id)
+    })
 }
 
 pub(crate) fn kid() -> impl Strategy<Value = Kid> {
@@ -133,6 +138,13 @@ fn create() -> impl Strategy<Value = CreateConversation<'static>> {
         )
 }
 
+fn creation() -> impl Strategy<Value = Operation<'static>> {
+    prop_oneof![
+        create().prop_map(Operation::Create),
+        create().prop_map(Operation::CreateWithShortIds),
+    ]
+}
+
 fn append() -> impl Strategy<Value = Append<'static>> {
     let sections = prop::collection::vec(section(), 0..=3);
     (
@@ -233,7 +245,7 @@ fn redact() -> impl Strategy<Value = Redact> {
 
 pub(crate) fn operation() -> impl Strategy<Value = Operation<'static>> {
     prop_oneof![
-        2 => create().prop_map(Operation::Create),
+        2 => creation(),
         10 => append().prop_map(Operation::Append),
         5 => edit().prop_map(Operation::Edit),
         1 => edit().prop_map(Operation::Rectify),
@@ -248,10 +260,10 @@ pub(crate) fn operation() -> impl Strategy<Value = Operation<'static>> {
 /// A history that starts by creating conversations, so that most appends target an existing one.
 pub(crate) fn history() -> impl Strategy<Value = Vec<Operation<'static>>> {
     (
-        prop::collection::vec(create(), 0..4),
+        prop::collection::vec(creation(), 0..4),
         prop::collection::vec(operation(), 0..60),
     )
-        .prop_map(|(creates, rest)| creates.into_iter().map(Operation::Create).chain(rest).collect())
+        .prop_map(|(creates, rest)| creates.into_iter().chain(rest).collect())
 }
 
 fn desk_action() -> impl Strategy<Value = DeskAction<'static>> {
@@ -312,10 +324,10 @@ pub(crate) fn desk_history() -> impl Strategy<Value = Vec<Operation<'static>>> {
         1 => purge.prop_map(Operation::Purge),
     ];
     (
-        prop::collection::vec(create(), 1..4),
+        prop::collection::vec(creation(), 1..4),
         prop::collection::vec(one, 0..50),
     )
-        .prop_map(|(creates, rest)| creates.into_iter().map(Operation::Create).chain(rest).collect())
+        .prop_map(|(creates, rest)| creates.into_iter().chain(rest).collect())
 }
 
 /// Encodes all `operations` as one command.

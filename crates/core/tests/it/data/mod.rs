@@ -9,6 +9,7 @@ pub(crate) mod generate;
 mod invariants;
 mod journal;
 mod malformed;
+pub(crate) mod message_ids;
 mod properties;
 mod purge;
 mod purge_cost;

@@ -211,6 +211,7 @@ proptest! {
                     existing.expect("decodes").is_none() && uses_erased_key(&chunk.section)
                 }
                 Operation::Create(_)
+                | Operation::CreateWithShortIds(_)
                 | Operation::Close { .. }
                 | Operation::Purge(_) | Operation::ListedPurge(_)
                 | Operation::Redact(_)

@@ -220,3 +220,21 @@ fn the_deletion_of_an_erased_conversation_matches_golden_bytes() {
     ];
     assert_golden(&golden, &rows_of(&rows));
 }
+
+#[test]
+fn a_head_with_short_ids_matches_golden_bytes() {
+    let creation = crate::data::message_ids::with_short_ids(create(CHAT));
+    let encoded = data::encode_operation(&creation);
+    assert_eq!(encoded[0], 4);
+    assert_eq!(encoded[1..], data::encode_operation(&create(CHAT))[1..]);
+    let messages = [0x0102, 0x0304].map(|number| Operation::Append(message(CHAT, number, 300)));
+    let operations = [&[creation][..], &messages].concat();
+    let mut rows = Rows::default();
+    run(&DataMachine, &mut rows, &generate::commands(&operations), 1);
+    rows.0.retain(|key, _| [0x11, 0x15].contains(&key[0]));
+    let golden = [(
+        "1111111111111111111111111111111111",
+        "0102ac0201000000000000ff040102030401",
+    )];
+    assert_golden(&golden, &rows_of(&rows));
+}
