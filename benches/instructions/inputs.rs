@@ -116,10 +116,13 @@ fn append(number: u8, keys: KeySetRef) -> Operation<'static> {
     })
 }
 
+/// The operation that creates a conversation, which decides where its message ids are kept.
+pub(crate) type Creation = fn(CreateConversation<'static>) -> Operation<'static>;
+
 /// A command with many messages, and the rows of their conversation.
-pub(crate) fn command() -> (Rows, Command) {
+pub(crate) fn command(creation: Creation) -> (Rows, Command) {
     let principal = refs()[0].kid;
-    let create = Operation::Create(CreateConversation {
+    let create = creation(CreateConversation {
         id: CONVERSATION,
         profile: Profile::Support,
         principal,

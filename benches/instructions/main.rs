@@ -50,7 +50,8 @@ fn encodes(operation: Operation<'static>) -> (Operation<'static>, Vec<u8>) {
 }
 
 #[library_benchmark(config = at_most(616_000))]
-#[bench::of_64_messages(inputs::command())]
+#[bench::of_64_messages(inputs::command(Operation::Create))]
+#[bench::of_64_messages_with_short_ids(inputs::command(Operation::CreateWithShortIds))]
 fn applies((rows, command): (Rows, Command)) -> (Rows, Changes) {
     let mut txn = Txn::new(&rows);
     let at = LogPosition { term: 1, index: 2 };

@@ -73,7 +73,10 @@ pub(super) fn find<E: From<Fault> + From<DecodeError>>(
     head: &HeadRow,
     id: &MessageId,
 ) -> Result<Option<Seq>, E> {
-    for seq in head.short_ids.iter().flat_map(|ids| ids.candidates(id)) {
+    let Some(short_ids) = &head.short_ids else {
+        return find_own_row(view, conversation, id);
+    };
+    for seq in short_ids.candidates(id) {
         if let Some(row) = view.get(&MessageRow::key(conversation, seq))?
             && MessageRow::decode(&row)?.id == *id
         {
@@ -103,6 +106,6 @@ pub(super) fn add(txn: &mut Txn<'_>, conversation: &ConversationId, head: &mut H
     let is_in_head = head.short_ids.as_mut().is_some_and(|ids| ids.push(id));
     if !is_in_head {
         let row = MessageIdRow { seq: head.last_seq };
-        txn.put(MessageIdRow::key(conversation, id), row.encode());
+        txn.put(MessageIdRow::key(conversation, id).to_vec(), row.encode());
     }
 }

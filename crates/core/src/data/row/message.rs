@@ -190,7 +190,11 @@ pub(in crate::data) struct MessageIdRow {
 row! { MessageIdRow { seq } }
 
 impl MessageIdRow {
-    pub(in crate::data) fn key(conversation: &ConversationId, id: &MessageId) -> Vec<u8> {
-        table::key(table::MESSAGE_ID, &[conversation.as_bytes(), id.as_bytes()])
+    /// It is on the stack, because an append needs it for a lookup before it writes the row.
+    pub(in crate::data) fn key(conversation: &ConversationId, id: &MessageId) -> [u8; 33] {
+        let mut key = [table::MESSAGE_ID; 33];
+        key[1..17].copy_from_slice(&conversation.0);
+        key[17..].copy_from_slice(&id.0);
+        key
     }
 }
