@@ -239,9 +239,10 @@ async fn a_restore_to_a_time_has_the_data_of_then_and_the_erasures_of_now() {
     let refused = new.restore(&["--at", "2200-01-01"]).await.unwrap_err();
     assert!(refused.contains("is complete only up to"), "{refused}");
     let listed = new.list_backups(&[]).await;
-    // A scheduled set may follow the manual one.
     let has_manual = listed.iter().any(|row| row[3] == manual["name"]);
-    let is_newest_first = listed.is_sorted_by(|first, second| first[0] >= second[0]);
+    // A scheduled set may start before the manual one and finish after it. The one with more entries is then first.
+    let scheduled = listed.iter().filter(|row| row[3] != manual["name"]);
+    let is_newest_first = scheduled.is_sorted_by(|first, second| first[0] >= second[0]);
     assert!(listed.len() > 2 && has_manual && is_newest_first, "{listed:?}");
     let [chosen] = &new.list_backups(&["--at", &at]).await[..] else {
         panic!("a preview has one row");
