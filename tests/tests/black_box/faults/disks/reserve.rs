@@ -65,6 +65,8 @@ async fn a_purge_that_might_fill_the_disk_waits_for_space() {
         nodes: 1,
         data_groups: Some(1),
         data: [(1, disks[&1].path())].into(),
+        // At the default rate, other writes of tables can take the little free space before the purge is due.
+        limits: "compaction_bytes_per_second = 12582912",
         ..Setup::default()
     })
     .await;
