@@ -26,6 +26,7 @@ pub use capability::{CLUSTER_VERSION, Capability};
 pub use machine::{AppendedRow, Applied, Effect, Machine};
 pub use shards::{ShardMap, ShardRange};
 pub use state_view::{Row, RowVisitor, ScanRange, StateView};
+pub use table::after_prefix;
 pub use txn::{Changes, Txn};
 
 /// Format version of the commands, replies and rows that this release writes. Readers reject unknown

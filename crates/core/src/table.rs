@@ -283,7 +283,7 @@ pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {
 }
 
 /// Returns the first key after all keys that start with `prefix`.
-pub(crate) fn after_prefix(prefix: &[u8]) -> Vec<u8> {
+pub fn after_prefix(prefix: &[u8]) -> Vec<u8> {
     let mut end = prefix.to_vec();
     while let Some(last) = end.pop() {
         if last < u8::MAX {

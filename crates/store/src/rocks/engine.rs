@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use eunoe_core::invariant::{Invariant, Pass};
-use eunoe_core::{Changes, Row, RowVisitor, ScanRange, StateView};
+use eunoe_core::{Changes, Row, RowVisitor, ScanRange, StateView, after_prefix};
 use eunoe_types::{Fault, GroupId};
 use rocksdb::checkpoint::Checkpoint;
 use rocksdb::{
@@ -144,7 +144,7 @@ impl StateView for RocksView<'_> {
         let mut read = ReadOptions::default();
         read.set_iterate_lower_bound(start);
         read.set_iterate_upper_bound(range.to);
-        read.set_total_order_seek(!have_same_prefix(start, range.to));
+        read.set_total_order_seek(!has_one_prefix(start, range));
         let mut cursor = self.snapshot.raw_iterator_opt(read);
         if range.backward {
             cursor.seek_to_last()
@@ -173,10 +173,14 @@ impl StateView for RocksView<'_> {
     }
 }
 
-/// Whether all keys between these have one prefix. Any other scan must ignore the prefix filters, or it would miss rows.
-fn have_same_prefix(from: &[u8], to: &[u8]) -> bool {
-    from.get(..PREFIX_BYTES)
-        .is_some_and(|prefix| to.starts_with(prefix))
+/// Whether all keys from `start` to the end of a range have one prefix. Any other scan must ignore the prefix filters, or
+/// it would miss rows.
+fn has_one_prefix(start: &[u8], range: &ScanRange<'_>) -> bool {
+    let Some(prefix) = start.get(..PREFIX_BYTES) else {
+        return false;
+    };
+    // A backward scan seeks its end, and the filters would be asked for the next prefix.
+    range.to.starts_with(prefix) || (!range.backward && range.to == after_prefix(prefix))
 }
 
 impl StateEngine for RocksState {

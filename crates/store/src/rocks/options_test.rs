@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use eunoe_core::{Changes, ScanRange, StateView as _};
+use eunoe_core::{Changes, ScanRange, StateView as _, after_prefix};
 use eunoe_types::GroupId;
 use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
 
@@ -13,8 +13,12 @@ const FILES: u8 = 7;
 const CONVERSATIONS: u8 = 210;
 const MESSAGES: u64 = 5;
 
+fn prefix(conversation: u8) -> Vec<u8> {
+    [&[0x14][..], &[conversation; 16]].concat()
+}
+
 fn message_key(conversation: u8, seq: u64) -> Vec<u8> {
-    [&[0x14][..], &[conversation; 16], &seq.to_be_bytes()].concat()
+    [prefix(conversation), seq.to_be_bytes().to_vec()].concat()
 }
 
 /// Returns a state whose files all overlap, although each conversation is in only one of them.
@@ -48,13 +52,17 @@ fn a_scan_of_one_conversation_skips_the_files_of_others() {
     let states = RocksStates::new(dir.path(), &RocksOptions::default()).unwrap();
     let engine = overlapping_files(&states);
     set_perf_stats(PerfStatsLevel::EnableCount);
-    let mut counters = PerfContext::default();
-    counters.reset();
-    let found = keys(&engine, &message_key(100, 1), &message_key(100, 50), false);
-    let blocks =
-        counters.metric(PerfMetric::BlockReadCount) + counters.metric(PerfMetric::BlockCacheHitCount);
-    assert_eq!(found.len() as u64, MESSAGES);
-    assert!((1..=5).contains(&blocks), "{blocks} blocks");
+    let some_rows = (message_key(100, 1), message_key(100, 50));
+    let all_rows = (prefix(100), after_prefix(&prefix(100)));
+    for (from, to) in [some_rows, all_rows] {
+        let mut counters = PerfContext::default();
+        counters.reset();
+        let found = keys(&engine, &from, &to, false);
+        let blocks =
+            counters.metric(PerfMetric::BlockReadCount) + counters.metric(PerfMetric::BlockCacheHitCount);
+        assert_eq!(found.len() as u64, MESSAGES);
+        assert!((1..=5).contains(&blocks), "{blocks} blocks");
+    }
 }
 
 #[test]
@@ -70,11 +78,13 @@ fn the_prefix_filters_hide_no_row_from_any_scan() {
     let bounds = [
         vec![0x14, 100],
         unused_prefix,
-        message_key(100, 0)[..17].to_vec(),
+        prefix(100),
         message_key(100, 2),
         message_key(100, 4),
+        after_prefix(&prefix(100)),
         message_key(101, 0),
         message_key(101, 50),
+        after_prefix(&prefix(101)),
         message_key(250, 1),
     ];
     for (number, from) in bounds.iter().enumerate() {
