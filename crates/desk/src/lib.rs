@@ -21,6 +21,7 @@ pub mod services;
 pub mod stale_details;
 mod summaries;
 mod title;
+mod turns;
 pub mod watch;
 mod watch_changes;
 

@@ -19,6 +19,7 @@ use super::follower::{Followers, Following, Next};
 use super::position::Position;
 use super::report::{InboxChanges, Reporter};
 use super::rounds::{Change, Round, Rounds};
+use super::turns::Turns;
 
 /// The most conversations that one response looks at. Fewer if it has [`BATCH`] whole entries.
 const EXAMINED_MAX: usize = 128;
@@ -27,11 +28,13 @@ const EXAMINED_MAX: usize = 128;
 pub struct InboxWatches {
     desk: Arc<DeskService>,
     followers: Arc<Followers>,
+    turns: Arc<Turns>,
 }
 
 struct Watch {
     desk: Arc<DeskService>,
     followers: Arc<Followers>,
+    turns: Arc<Turns>,
     inbox: Inbox,
     /// `None` with `heads_only`.
     reporter: Option<Reporter>,
@@ -93,6 +96,7 @@ impl InboxWatches {
         Self {
             desk,
             followers: Arc::default(),
+            turns: Arc::new(Turns::new()),
         }
     }
 
@@ -124,6 +128,7 @@ impl InboxWatches {
         let watch = Watch {
             desk: Arc::clone(desk),
             followers: Arc::clone(&self.followers),
+            turns: Arc::clone(&self.turns),
             inbox,
             reporter: (!request.heads_only).then(|| Reporter::new(request.updates)),
             own: match request.heads_only {
@@ -227,11 +232,13 @@ impl Watch {
         let inbox = &self.inbox;
         let round = &*progress.round;
         desk.context.keys.barrier().await?;
+        self.turns.wait().await;
         desk.desk_tenant(&inbox.tenant_id, &inbox.filter.purpose).await?;
         let mut changes = InboxChanges::default();
         let Some(reporter) = &mut self.reporter else {
             for change in &round.changes {
                 report_head(desk, inbox, change.id, &mut changes).await?;
+                self.turns.note_examined();
             }
             progress.next = round.changes.len();
             return Ok(changes);
@@ -256,6 +263,7 @@ impl Watch {
                 let own = OnceCell::new();
                 let newest = shared.as_ref().map_or(&own, |all| &all[progress.next]);
                 reporter.report(desk, inbox, change, newest, &mut changes).await?;
+                self.turns.note_examined();
                 examined += 1;
             }
             progress.next += 1;
