@@ -22,7 +22,7 @@ mod shares;
 mod unsealed;
 mod verify;
 
-pub use create::PreparedKey;
+pub use create::{NewPerson, PreparedKey, UnusedNames};
 pub use deferred::{defer_shares, derive_share_keys, open_deferred};
 pub use epoch::{EpochPlan, PreparedEpoch};
 pub use error::KeyringError;

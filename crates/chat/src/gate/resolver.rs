@@ -25,6 +25,13 @@ pub(super) fn other_spellings(rules: &Rules, given: &str) -> Vec<String> {
     spellings
 }
 
+impl Rules {
+    /// Whether a person with this reference cannot be stored under another.
+    pub(crate) fn has_one_spelling(&self, given: &str) -> bool {
+        other_spellings(self, given).is_empty()
+    }
+}
+
 impl PolicyGate {
     /// Replaces a reference with the spelling under which the person is stored, or will be. A person who was
     /// stored before the rule keeps their spelling.
@@ -71,7 +78,7 @@ impl PolicyGate {
     /// Like [`current_key`](Self::current_key), but creates a missing key.
     pub async fn current_or_new_key(&self, tenant: &Tenant, given: &str) -> ApiResult<Kid> {
         let rules = self.rules(tenant.key().kid())?;
-        if other_spellings(&rules, given).is_empty() {
+        if rules.has_one_spelling(given) {
             return self.context.keys.subject(tenant, given).await;
         }
         let mut stored = given.to_owned();

@@ -189,6 +189,14 @@ impl Family {
         }
     }
 
+    /// Gives the first member's decision the purpose key that was created for it.
+    pub(super) fn set_purpose_key(&mut self, purpose: &str, key: Kid) {
+        let mut entries = self.members[0].status.purposes.iter_mut();
+        if let Some(entry) = entries.find(|it| purpose_of(it) == purpose) {
+            entry.key = key.0.to_vec().into();
+        }
+    }
+
     /// Notes that a person has ended a purpose again, so that no earlier consent is taken for their
     /// [last word](super::latest).
     pub(super) fn note_repeated_end(&mut self, purpose: &str, time: TimeMs) {

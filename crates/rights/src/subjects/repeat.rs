@@ -64,13 +64,14 @@ impl RightsService {
         tenant: &TenantId,
         new: &NewConversation,
         if_undecided: bool,
+        has_unused_name: bool,
     ) -> ApiResult<Repeat> {
         if if_undecided {
             return self.repeat(Some(IF_UNDECIDED), true).await;
         }
         let tenant = self.context.known_tenant(tenant).await?;
         let name = new.name();
-        let is_stored = self.context.keys.known_conversation(&tenant, &name)?.is_some();
+        let is_stored = !has_unused_name && self.context.keys.known_conversation(&tenant, &name)?.is_some();
         self.repeat(id_of(&keyed(&tenant, "start", &[&name])), is_stored)
             .await
     }

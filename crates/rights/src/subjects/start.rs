@@ -38,7 +38,6 @@ pub struct Started {
 
 /// A notice and consents that the policy accepts.
 struct Choice {
-    repeat: Repeat,
     shown: NoticeShown,
     decisions: Vec<PurposeDecision>,
 }
@@ -84,12 +83,13 @@ impl RightsService {
             check_choice(request.method(), request.preselected, &request.evidence)?;
         }
         let tenant = self.context.start_call(tenant_id).await?;
-        let repeat = self
-            .repeat_of_start(tenant_id, &new, request.if_undecided)
-            .await?;
-        let choice = self.choice(tenant, request, repeat)?;
+        let choice = self.choice(tenant, request)?;
         let granted = choice.status();
         let checked = Box::pin(self.chat.check_creation(tenant_id, new.clone(), Some(&granted))).await;
+        let has_unused_name = checked.as_ref().is_ok_and(Creation::has_unused_name);
+        let repeat = self
+            .repeat_of_start(tenant_id, &new, request.if_undecided, has_unused_name)
+            .await?;
         let is_consented = new
             .purposes
             .iter()
@@ -97,8 +97,8 @@ impl RightsService {
         let mut has_effect = false;
         match checked {
             Ok(creation) if creation.is_about_new_person() => {
-                match Box::pin(self.start_for_new_person(tenant_id, tenant, caller, creation, &choice)).await
-                {
+                let started = self.start_for_new_person(tenant_id, tenant, caller, creation, &choice, repeat);
+                match Box::pin(started).await {
                     Ok(Some(started)) => return Ok(started),
                     Ok(None) => {}
                     // Another call about the same person has overtaken this one.
@@ -112,12 +112,12 @@ impl RightsService {
             Err(error) => return Err(error.within("conversation")),
         }
         let subject = new.participants[visitor].subject.clone();
-        let started = Box::pin(self.start_in_steps(tenant_id, caller, new, subject, choice)).await;
+        let started = Box::pin(self.start_in_steps(tenant_id, caller, new, subject, choice, repeat)).await;
         started.map_err(|error| if has_effect { incomplete(error) } else { error })
     }
 
     /// Checks the notice and the consents against the policy.
-    fn choice(&self, tenant: Kid, request: &StartConversationRequest, repeat: Repeat) -> ApiResult<Choice> {
+    fn choice(&self, tenant: Kid, request: &StartConversationRequest) -> ApiResult<Choice> {
         let purposes = &request.consented_purposes;
         let field = "consented_purposes";
         let is_repeated = |(at, name): (usize, &String)| purposes[..at].contains(name);
@@ -157,11 +157,7 @@ impl RightsService {
             time,
             purposes: notice.purposes,
         };
-        Ok(Choice {
-            repeat,
-            shown,
-            decisions,
-        })
+        Ok(Choice { shown, decisions })
     }
 
     /// Returns `None` if another call has given the person a status meanwhile.
@@ -172,6 +168,7 @@ impl RightsService {
         caller: &Caller,
         mut creation: Creation,
         choice: &Choice,
+        repeat: Repeat,
     ) -> ApiResult<Option<Started>> {
         let within = |error: ApiError| error.within("conversation");
         let grants = choice
@@ -194,7 +191,10 @@ impl RightsService {
         for decision in &choice.decisions {
             self.note_decision(&subject, caller, &family, decision).await?;
             family.decide(decision);
-            choice.repeat.note(&mut family, &decision.purpose);
+            repeat.note(&mut family, &decision.purpose);
+        }
+        for (decision, key) in choice.decisions.iter().zip(&keys.purposes) {
+            family.set_purpose_key(&decision.purpose, *key);
         }
         self.create_purpose_keys(tenant_id, &mut family).await?;
         creation.records = self.choice_records(&subject, choice).await?;
@@ -240,6 +240,7 @@ impl RightsService {
         new: NewConversation,
         subject: String,
         choice: Choice,
+        repeat: Repeat,
     ) -> ApiResult<Started> {
         let showing = RecordNoticeShownRequest {
             subject: subject.clone(),
@@ -260,7 +261,7 @@ impl RightsService {
                 ..RecordConsentRequest::default()
             };
             let recorded =
-                retry_conflicts(|| self.try_record_consent(tenant_id, &consent, caller, choice.repeat)).await;
+                retry_conflicts(|| self.try_record_consent(tenant_id, &consent, caller, repeat)).await;
             decisions.push(recorded.map_err(incomplete)?);
         }
         let created = Box::pin(self.chat.create_conversation(tenant_id, caller, new)).await;

@@ -311,6 +311,32 @@ async fn a_new_chat_takes_three_entries() {
     assert_eq!(counts[counts.len() / 2], 3, "{counts:?}");
 }
 
+/// The node's timers and the ledger read and write too, so this takes the lowest counts of many chats. The rows include
+/// the applied position of each of the three entries.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_person_searches_each_name_once_and_writes_thirty_rows() {
+    let cluster = Cluster::start_with(Setup {
+        nodes: 1,
+        ..routes(false)
+    })
+    .await;
+    until_upgraded(&cluster).await;
+    let client = cluster
+        .client(Tenant::with_policy(&cluster, "new").await.name)
+        .await;
+    let counts = async || join_all([LOOKUPS, ROWS].map(|name| count(&cluster, 1, name))).await;
+    let mut lowest = [f64::MAX; 2];
+    for number in 0..30 {
+        let before = counts().await;
+        let started = client.start_conversation(start_of(&format!("{number}"))).await;
+        assert!(started.unwrap().created);
+        let after = counts().await;
+        lowest = std::array::from_fn(|at| lowest[at].min(after[at] - before[at]));
+    }
+    let [lookups, rows] = lowest;
+    assert!(lookups <= 44.0 && rows <= 33.0, "{lookups} lookups, {rows} rows");
+}
+
 const WATCHERS: usize = 20;
 
 /// Returns the response that has a conversation's message.

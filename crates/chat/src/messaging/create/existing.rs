@@ -3,7 +3,7 @@
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
 use eunoe_core::data::Profile;
-use eunoe_keyring::Tenant;
+use eunoe_keyring::{Tenant, UnusedNames};
 use eunoe_proto::record::Status;
 use eunoe_types::{ConversationId, Kid};
 
@@ -23,6 +23,8 @@ pub(super) struct Found {
     pub(super) kids: Vec<Option<Kid>>,
     /// Whether the conversation's key is below the tenant's, and not below a participant's.
     pub(super) is_own_principal: bool,
+    /// Set if neither its name nor the participant at `first` has a key, not even a fenced one.
+    pub(super) unused: Option<UnusedNames>,
 }
 
 impl ChatService {
@@ -109,10 +111,21 @@ impl ChatService {
     ) -> ApiResult<Found> {
         let keys = &self.context.keys;
         let rules = self.gate.rules(tenant.key().kid())?;
+        let is_support = new.profile == Profile::Support;
+        let visitor = new.first_visitor();
+        let mut first = visitor.filter(|_| is_support).unwrap_or(0);
+        let unused = match new.participants.get(first).map(|person| &person.subject) {
+            Some(subject) if !may_be_own && rules.has_one_spelling(subject) => {
+                keys.unused_names(tenant, subject, name)?
+            }
+            Some(_) | None => None,
+        };
         // First, because a concurrent creation may add keys between two lookups. Its principal is never the later one.
-        let id = keys
-            .known_conversation(tenant, name)?
-            .filter(|id| !keys.is_fenced(&id.kid()));
+        let id = match unused {
+            Some(_) => None,
+            None => keys.known_conversation(tenant, name)?,
+        };
+        let id = id.filter(|id| !keys.is_fenced(&id.kid()));
         let mut kids = Vec::with_capacity(new.participants.len());
         for at in 0..new.participants.len() {
             let (earlier, rest) = new.participants.split_at_mut(at);
@@ -125,11 +138,11 @@ impl ChatService {
                     "must not be named twice",
                 ));
             }
-            kids.push(self.gate.current_key(tenant, subject)?);
+            kids.push(match at == first && unused.is_some() {
+                true => None,
+                false => self.gate.current_key(tenant, subject)?,
+            });
         }
-        let is_support = new.profile == Profile::Support;
-        let visitor = new.first_visitor();
-        let mut first = visitor.filter(|_| is_support).unwrap_or(0);
         let key = id.map_or(Ok(None), |id| self.context.groups.key_state(&id.kid()))?;
         let parent = key.and_then(|key| key.parent);
         let is_own_principal = parent.map_or(may_be_own, |parent| parent == tenant.key().kid());
@@ -158,6 +171,7 @@ impl ChatService {
             first,
             kids,
             is_own_principal,
+            unused,
         })
     }
 

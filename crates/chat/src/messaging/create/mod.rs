@@ -5,13 +5,14 @@ mod existing;
 use std::sync::Arc;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::custody::keys::FirstKeys;
 use eunoe_cluster::groups::SubmitError;
 use eunoe_core::Capability;
 use eunoe_core::data::{
     self, ConversationState, CreateConversation, NewParticipant, Operation, ParticipantKind, Profile, Reply,
 };
 use eunoe_core::record::{RecordName, RecordWrite};
-use eunoe_keyring::Tenant;
+use eunoe_keyring::{NewPerson, Tenant};
 use eunoe_proto::record::Status;
 use eunoe_types::{ConversationId, Kid, RetentionClass, Seq, TenantId, TimeMs};
 use tokio::time::Instant;
@@ -94,6 +95,11 @@ impl Creation {
         let found = &self.found;
         found.id.is_none() && !found.is_own_principal && found.kids.get(found.first) == Some(&None)
     }
+
+    /// Whether its name is known to have no key, not even a fenced one.
+    pub fn has_unused_name(&self) -> bool {
+        self.found.unused.is_some()
+    }
 }
 
 /// The keys of a conversation to create.
@@ -101,6 +107,8 @@ pub struct CreationKeys {
     id: ConversationId,
     /// The principal's key, unless the conversation is its own principal.
     pub principal: Option<Kid>,
+    /// The purpose keys of the grants, in order. Empty unless they were created together with the principal's.
+    pub purposes: Vec<Kid>,
     kids: Vec<Kid>,
 }
 
@@ -230,7 +238,10 @@ impl ChatService {
         if found.first > 0 && (found.id.is_some() || self.context.records().are_supported().await?) {
             new.participants[..=found.first].rotate_right(1);
             found.kids[..=found.first].rotate_right(1);
+        } else if found.first > 0 {
+            found.unused = None;
         }
+        let mut purposes = Vec::new();
         let (principal, id) = match found.is_own_principal {
             true => (None, keys.conversation(&tenant, None, name).await?),
             // The person may have been erased since the check, and must then get no new key.
@@ -239,12 +250,16 @@ impl ChatService {
                 keys.conversation(&tenant, found.kids[0], name).await?,
             ),
             false => {
-                let subject = &new.participants[0].subject;
+                let names = NewPerson {
+                    subject: &new.participants[0].subject,
+                    conversation: name,
+                    grants,
+                    unused: found.unused,
+                };
                 let is_new = found.kids[0].is_none();
-                let (kid, id) = self
-                    .principal_keys(&tenant, subject, is_new, grants, name)
-                    .await?;
-                (Some(kid), id)
+                let first = self.principal_keys(&tenant, names, is_new).await?;
+                purposes = first.purposes;
+                (Some(first.person), first.conversation)
             }
         };
         // A concurrent creation may have taken the name, so the other participants' keys come last.
@@ -261,35 +276,41 @@ impl ChatService {
             others.map(|person| self.gate.current_or_new_key(&tenant, &person.subject)),
         );
         let kids = principal.into_iter().chain(others.await?).collect();
-        Ok(CreationKeys { id, principal, kids })
+        Ok(CreationKeys {
+            id,
+            principal,
+            purposes,
+            kids,
+        })
     }
 
     /// Returns the keys of a principal and of the conversation with a name, and creates those that are missing.
     async fn principal_keys(
         &self,
         tenant: &Tenant,
-        subject: &str,
+        names: NewPerson<'_>,
         is_new: bool,
-        grants: &[Vec<u8>],
-        name: &[u8],
-    ) -> ApiResult<(Kid, ConversationId)> {
+    ) -> ApiResult<FirstKeys> {
         let keys = &self.context.keys;
         if is_new {
-            if let Some(both) = keys
-                .person_with_conversation(tenant, subject, grants, name)
-                .await?
-            {
-                return Ok(both);
+            if let Some(created) = keys.person_with_conversation(tenant, names).await? {
+                return Ok(created);
             }
             let is_taken = keys
-                .known_conversation(tenant, name)?
+                .known_conversation(tenant, names.conversation)?
                 .is_some_and(|id| !keys.is_fenced(&id.kid()));
-            if is_taken && self.gate.current_key(tenant, subject)?.is_none() {
+            if is_taken && self.gate.current_key(tenant, names.subject)?.is_none() {
                 return Err(differs());
             }
         }
-        let kid = self.gate.current_or_new_key(tenant, subject).await?;
-        Ok((kid, keys.conversation(tenant, Some(kid), name).await?))
+        let person = self.gate.current_or_new_key(tenant, names.subject).await?;
+        Ok(FirstKeys {
+            person,
+            conversation: keys
+                .conversation(tenant, Some(person), names.conversation)
+                .await?,
+            purposes: Vec::new(),
+        })
     }
 
     /// Stores a conversation. Also returns whether it is new.
@@ -298,7 +319,9 @@ impl ChatService {
         tenant_id: &TenantId,
         caller: &Caller,
         creation: Creation,
-        CreationKeys { id, principal, kids }: CreationKeys,
+        CreationKeys {
+            id, principal, kids, ..
+        }: CreationKeys,
     ) -> ApiResult<(ConversationView, bool)> {
         let Creation {
             new,

@@ -14,7 +14,9 @@ use std::time::Duration;
 use eunoe_core::StateView;
 use eunoe_core::control::KeyOutcome;
 use eunoe_crypto::{ContentKey, KeyRefs, SecretKey};
-use eunoe_keyring::{Conversation, HeldKey, Keyring, KeyringError, PreparedKey, Tenant, Unsealed};
+use eunoe_keyring::{
+    Conversation, HeldKey, Keyring, KeyringError, NewPerson, PreparedKey, Tenant, Unsealed, UnusedNames,
+};
 use eunoe_types::{Bucket, ConversationId, Kid, TenantId};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -54,6 +56,16 @@ pub struct Keys {
     creator: Creator,
     stripes: Vec<Mutex<()>>,
     fences: Fences,
+}
+
+/// The keys that were created for a new person.
+pub struct FirstKeys {
+    /// Their own.
+    pub person: Kid,
+    /// That of their conversation.
+    pub conversation: ConversationId,
+    /// One for each grant, in order.
+    pub purposes: Vec<Kid>,
 }
 
 /// The name that a key is looked up by and created for.
@@ -268,44 +280,39 @@ impl Keys {
         Ok(ConversationId(kid.0))
     }
 
+    /// Searches the names of a person and of a conversation. Returns `None` if one has a key, even a fenced one.
+    pub fn unused_names(
+        &self,
+        tenant: &Tenant,
+        subject: &str,
+        conversation: &[u8],
+    ) -> ApiResult<Option<UnusedNames>> {
+        self.lookup(|keys, view| keys.unused_names(view, tenant, subject, conversation))
+    }
+
     /// Creates in one command the keys of a new person, of their purposes and of a conversation about them. Returns
     /// `None` if a name has a key already. The caller then takes the keys one by one.
     pub async fn person_with_conversation(
         &self,
         tenant: &Tenant,
-        subject: &str,
-        grants: &[Vec<u8>],
-        reference: &[u8],
-    ) -> ApiResult<Option<(Kid, ConversationId)>> {
-        let prepare = || {
-            self.lookup(|keys, view| {
-                let Ok(person) = Name::Subject(tenant, subject).prepare(keys, view)? else {
-                    return Ok(None);
-                };
-                let kid = person.kid;
-                let mut all = vec![person];
-                let purposes = grants.iter().map(|grant| Name::Purpose(tenant, kid, grant));
-                for name in [Name::Conversation(tenant, Some(kid), reference)]
-                    .into_iter()
-                    .chain(purposes)
-                {
-                    let Ok(key) = name.prepare(keys, view)? else {
-                        return Ok(None);
-                    };
-                    all.push(key);
-                }
-                Ok(Some(all))
-            })
-        };
+        mut names: NewPerson<'_>,
+    ) -> ApiResult<Option<FirstKeys>> {
         let deadline = Instant::now() + CREATE_TIMEOUT;
         while Instant::now() < deadline {
-            let Some(keys) = prepare()? else { return Ok(None) };
-            let created = (keys[0].kid, ConversationId::from(&keys[1]));
+            let prepared = self
+                .lookup(|keys, view| keys.new_person(view, tenant, names, env::now(), &mut SystemEntropy));
+            let Some(keys) = prepared? else { return Ok(None) };
+            let created = FirstKeys {
+                person: keys[0].kid,
+                conversation: ConversationId::from(&keys[1]),
+                purposes: keys[2..].iter().map(|key| key.kid).collect(),
+            };
             let outcomes = Box::pin(self.while_held(self.creator.create(keys))).await??;
             match outcomes.into_iter().find(|it| *it != KeyOutcome::Created) {
                 None => return Ok(Some(created)),
                 Some(outcome) => self.prepare_retry(outcome).await?,
             }
+            names.unused = None;
         }
         Err(contention())
     }

@@ -1,5 +1,7 @@
 //! Key creation: builds a new key's record and index row, encrypted and ready to be proposed.
 
+mod person;
+
 use eunoe_core::StateView;
 use eunoe_core::control::{self, NewKey, NewRow};
 use eunoe_crypto::{
@@ -10,6 +12,8 @@ use eunoe_types::{Bucket, ConversationId, Kid, TimeMs};
 
 use crate::unsealed::owner_of_reference;
 use crate::{KeyringError, Tenant, Unsealed};
+
+pub use person::{NewPerson, UnusedNames};
 
 /// The number of the first generation of every key.
 const FIRST_GENERATION: u32 = 1;
@@ -74,6 +78,55 @@ struct KeySpec<'a> {
     bucket: Option<Bucket>,
 }
 
+impl<'a> KeySpec<'a> {
+    fn subject(tenant: &'a Tenant, subject: &'a str) -> Self {
+        Self {
+            kind: KeyKind::Subject,
+            parent: Some(tenant.key().kid()),
+            shard_of: None,
+            tenant: tenant.id().as_str(),
+            reference: subject.as_bytes(),
+            bucket: None,
+        }
+    }
+
+    fn purpose(tenant: &'a Tenant, subject: Kid, name: &'a [u8]) -> Self {
+        Self {
+            kind: KeyKind::Subject,
+            parent: Some(subject),
+            shard_of: None,
+            tenant: tenant.id().as_str(),
+            reference: name,
+            bucket: None,
+        }
+    }
+
+    fn conversation(tenant: &'a Tenant, principal: Option<Kid>, reference: &'a [u8]) -> Self {
+        Self {
+            kind: KeyKind::Conv,
+            parent: Some(principal.unwrap_or(tenant.key().kid())),
+            shard_of: principal,
+            tenant: tenant.id().as_str(),
+            reference,
+            bucket: None,
+        }
+    }
+}
+
+fn purpose_name(subject: Kid, grant: &[u8]) -> Vec<u8> {
+    // No caller's reference starts with this byte, which is invalid in UTF-8.
+    [&[0xff], &subject.0[..], grant].concat()
+}
+
+/// The index row of a new key, and the number of reinstatements from before the search for it. A key that is reinstated
+/// later may have the same name.
+#[derive(Clone, Copy)]
+struct Vacancy {
+    /// `None` for a key without a name.
+    slot: Option<Locator>,
+    reinstatements: u64,
+}
+
 impl Unsealed {
     /// Prepares a tenant's key. Like the methods below, it returns the existing kid instead if the name
     /// already has a key in use.
@@ -104,14 +157,7 @@ impl Unsealed {
         now: TimeMs,
         entropy: &mut dyn Entropy,
     ) -> Result<Result<PreparedKey, Kid>, KeyringError> {
-        let spec = KeySpec {
-            kind: KeyKind::Subject,
-            parent: Some(tenant.key().kid()),
-            shard_of: None,
-            tenant: tenant.id().as_str(),
-            reference: subject.as_bytes(),
-            bucket: None,
-        };
+        let spec = KeySpec::subject(tenant, subject);
         let slots = tenant.name_slots(IndexKind::Subject, subject.as_bytes());
         self.prepare(view, Some(slots), spec, now, entropy)
     }
@@ -127,16 +173,8 @@ impl Unsealed {
         now: TimeMs,
         entropy: &mut dyn Entropy,
     ) -> Result<Result<PreparedKey, Kid>, KeyringError> {
-        // No caller's reference starts with this byte, which is invalid in UTF-8.
-        let name = [&[0xff], &subject.0[..], grant].concat();
-        let spec = KeySpec {
-            kind: KeyKind::Subject,
-            parent: Some(subject),
-            shard_of: None,
-            tenant: tenant.id().as_str(),
-            reference: &name,
-            bucket: None,
-        };
+        let name = purpose_name(subject, grant);
+        let spec = KeySpec::purpose(tenant, subject, &name);
         let slots = tenant.name_slots(IndexKind::Subject, &name);
         self.prepare(view, Some(slots), spec, now, entropy)
     }
@@ -180,14 +218,7 @@ impl Unsealed {
         now: TimeMs,
         entropy: &mut dyn Entropy,
     ) -> Result<Result<PreparedKey, Kid>, KeyringError> {
-        let spec = KeySpec {
-            kind: KeyKind::Conv,
-            parent: Some(principal.unwrap_or(tenant.key().kid())),
-            shard_of: principal,
-            tenant: tenant.id().as_str(),
-            reference: reference.unwrap_or_default(),
-            bucket: None,
-        };
+        let spec = KeySpec::conversation(tenant, principal, reference.unwrap_or_default());
         let slots = reference.map(|name| tenant.name_slots(IndexKind::ConvRef, name));
         self.prepare(view, slots, spec, now, entropy)
     }
@@ -221,7 +252,7 @@ impl Unsealed {
         free.map(Ok).ok_or(KeyringError::NameTaken)
     }
 
-    /// Generates the key and encrypts its rows. If one of `slots` holds a key that is in use, returns that
+    /// Generates a key in a free slot. If one of `slots` holds a key that is in use, returns that
     /// kid instead. A key without `slots` gets no index row.
     fn prepare(
         &self,
@@ -232,8 +263,6 @@ impl Unsealed {
         entropy: &mut dyn Entropy,
     ) -> Result<Result<PreparedKey, Kid>, KeyringError> {
         self.check_epoch(view)?;
-        // Read this before searching for a slot, because a key that is reinstated later may have the same
-        // name.
         let reinstatements = self.reinstatements();
         let slot = match slots
             .map(|slots| self.free_slot(view, spec.kind, slots))
@@ -243,6 +272,18 @@ impl Unsealed {
             Some(Ok(slot)) => Some(slot),
             None => None,
         };
+        let vacancy = Vacancy { slot, reinstatements };
+        self.generate(view, vacancy, spec, now, entropy).map(Ok)
+    }
+
+    fn generate(
+        &self,
+        view: &dyn StateView,
+        Vacancy { slot, reinstatements }: Vacancy,
+        spec: KeySpec<'_>,
+        now: TimeMs,
+        entropy: &mut dyn Entropy,
+    ) -> Result<PreparedKey, KeyringError> {
         let mut kid = Kid::default();
         entropy.fill(&mut kid.0)?;
         if let Some(shard_of) = spec.shard_of {
@@ -285,7 +326,7 @@ impl Unsealed {
             let index_name = LeafName::Index(locator);
             rows.push(self.encrypt_row(view, &index_name, &index.encode(), entropy)?);
         }
-        Ok(Ok(PreparedKey {
+        Ok(PreparedKey {
             kid,
             kind: spec.kind,
             parent: spec.parent,
@@ -295,7 +336,7 @@ impl Unsealed {
             reinstatements,
             bucket: spec.bucket,
             rows,
-        }))
+        })
     }
 
     fn encrypt_row(
