@@ -1,9 +1,10 @@
-//! Counts the instructions of the four steps that every message goes through. Unlike times, the counts are
+//! Counts the instructions of the steps that every message goes through. Unlike times, the counts are
 //! the same in every run, so each has a limit. `make test` fails if a change makes a step 10% more expensive.
 //! Lower the limit when you make a step cheaper.
 #![allow(missing_docs)] // The harness's macros generate public items without documentation.
 
 mod inputs;
+mod round;
 
 use eunoe_core::data::{DataMachine, Operation, encode_operation};
 use eunoe_core::{Changes, Machine as _, Txn};
@@ -61,5 +62,16 @@ fn applies((rows, command): (Rows, Command)) -> (Rows, Changes) {
     (rows, changes)
 }
 
-library_benchmark_group!(name = each_message, benchmarks = [seals, opens, encodes, applies]);
+// What a round costs all three replicas without its messages, and without disks, sockets or other threads.
+#[library_benchmark(config = at_most(round::ROUNDS * 1_670_000))]
+#[bench::of_empty_rounds(round::Cluster::start())]
+fn replicates(cluster: round::Cluster) -> round::Cluster {
+    cluster.run_rounds();
+    cluster
+}
+
+library_benchmark_group!(
+    name = each_message,
+    benchmarks = [seals, opens, encodes, applies, replicates]
+);
 main!(library_benchmark_groups = each_message);
