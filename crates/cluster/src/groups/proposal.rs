@@ -91,7 +91,7 @@ pub(super) async fn propose_data(
         let is_retry = backoff > BACKOFF_MIN;
         let response = response.map_err(|error| if is_retry { SubmitError::Unknown } else { error })?;
         let replies = data::decode_replies(&response).map_err(|_| SubmitError::Unknown)?;
-        if !replies.contains(&data::Reply::Rejected(data::Rejection::Splitting)) {
+        if !is_frozen(&replies) {
             return Ok(replies);
         }
         turn.leave();
@@ -100,6 +100,36 @@ pub(super) async fn propose_data(
         }
         sleep(backoff).await;
         backoff = (backoff * 2).min(BACKOFF_MAX);
+    }
+}
+
+fn is_frozen(replies: &[data::Reply]) -> bool {
+    replies.contains(&data::Reply::Rejected(data::Rejection::Splitting))
+}
+
+/// Why a single attempt has no final replies.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Unfinished {
+    NoEffect,
+    MayHaveEffect,
+}
+
+/// Makes one attempt to propose a command to a data group that this node leads.
+pub(super) async fn attempt_data(
+    leader: &GroupHandle,
+    turn: &mut Turn,
+    command: Bytes,
+    deadline: Instant,
+) -> Result<Vec<data::Reply>, Unfinished> {
+    match attempt_as_leader(leader, turn, command, deadline).await {
+        Attempt::Reply(response) => {
+            let replies = data::decode_replies(&response).ok();
+            replies
+                .filter(|it| !is_frozen(it))
+                .ok_or(Unfinished::MayHaveEffect)
+        }
+        Attempt::Unknown => Err(Unfinished::MayHaveEffect),
+        Attempt::NoEffect | Attempt::Stopped | Attempt::OtherNode => Err(Unfinished::NoEffect),
     }
 }
 
@@ -129,15 +159,7 @@ async fn attempt(
 ) -> Attempt {
     let now = group.leadership();
     match now.leader {
-        _ if now.is_leader => {
-            // A leader that has lost its quorum does not respond for a long time, so bound the caller's wait
-            // here.
-            tokio::select! {
-                biased;
-                proposed = propose_as_leader(group, turn, command) => local(proposed),
-                () = sleep_until(deadline) => Attempt::Unknown,
-            }
-        }
+        _ if now.is_leader => attempt_as_leader(group, turn, command, deadline).await,
         _ if would_be_rejected(group, &command) => Attempt::OtherNode,
         Some(leader) => {
             turn.leave();
@@ -148,6 +170,20 @@ async fn attempt(
             )
         }
         None => Attempt::NoEffect,
+    }
+}
+
+async fn attempt_as_leader(
+    group: &GroupHandle,
+    turn: &mut Turn,
+    command: Bytes,
+    deadline: Instant,
+) -> Attempt {
+    // A leader that has lost its quorum does not respond for a long time, so bound the caller's wait here.
+    tokio::select! {
+        biased;
+        proposed = propose_as_leader(group, turn, command) => local(proposed),
+        () = sleep_until(deadline) => Attempt::Unknown,
     }
 }
 

@@ -3,6 +3,7 @@
 mod barrier;
 mod campaign;
 mod compaction;
+mod confirmer;
 mod handle;
 mod joint;
 mod leadership;

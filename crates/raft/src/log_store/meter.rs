@@ -9,6 +9,7 @@ use eunoe_store::{Completion, LogRecord};
 use tokio::time::Instant;
 
 use super::LogPins;
+use super::arrivals::Arrivals;
 use crate::{MessageStage, Moment};
 
 /// Bytes between two marks, and thus the most that is kept beyond the requested tail.
@@ -61,7 +62,7 @@ struct Inner {
     writes: VecDeque<Instant>,
     /// The latest completed writes, oldest first.
     syncs: VecDeque<Synced>,
-    appended_at: Moment,
+    arrivals: Arrivals,
 }
 
 impl Inner {
@@ -137,14 +138,21 @@ impl LogMeter {
             .map_or(Duration::ZERO, Instant::elapsed)
     }
 
-    /// When the newest entry arrived.
-    pub(crate) fn appended_at(&self) -> Moment {
-        self.lock().appended_at
+    /// A moment after the arrival of every committed entry.
+    pub(crate) fn committed_arrival(&self) -> Moment {
+        self.lock().arrivals.of_committed()
+    }
+
+    /// Records a commit. openraft reports it before it applies the entries.
+    pub(super) fn committed(&self, index: u64) {
+        self.lock().arrivals.commit(index);
     }
 
     pub(super) fn appended(&self, records: &[LogRecord]) {
         let mut inner = self.lock();
-        inner.appended_at = Moment::now();
+        if let Some((first, last)) = records.first().zip(records.last()) {
+            inner.arrivals.appended(first.index, last.index);
+        }
         for record in records {
             inner.appended += record.data.len() as u64;
             let marked = inner.marks.back().map_or(0, |(_, at)| *at);

@@ -3,6 +3,7 @@
 //! Any engine failure is returned as an `io::Error`, which openraft treats as fatal for the group. The engine
 //! is fail-stop, so the node must shut down and report the cause.
 
+mod arrivals;
 mod meter;
 mod pins;
 mod reader;
@@ -148,6 +149,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         // The position only advances. An older one after a crash merely means waiting for the leader's commit
         // index.
         if let Some(id) = committed {
+            self.meter.committed(id.index);
             self.engine.save_committed(self.group, encode_log_id(&id));
         }
         Ok(())

@@ -1,6 +1,7 @@
 //! Rounds: the proposals and read barriers of all groups on a node start together, so that they share one sync
 //! and one frame to each peer (ADR 0032). No guarantee depends on them.
 
+mod distance;
 mod queue;
 mod scheduler;
 mod spacing;
@@ -8,10 +9,12 @@ mod spacing;
 mod tests;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use eunoe_types::GroupId;
 use tokio::sync::{Notify, oneshot};
 
+use distance::Distance;
 pub use queue::{RoundReceiver, RoundSender};
 pub(crate) use scheduler::{DeferSyncs, GATHER_MAX, Scheduler};
 
@@ -66,6 +69,7 @@ struct Shared {
     agenda: Mutex<Agenda>,
     /// Notified when what the scheduler waits for has happened.
     wake: Notify,
+    distance: Distance,
 }
 
 /// What waits for the next round.
@@ -130,6 +134,11 @@ impl Rounds {
                 .extend((!agenda.is_stopped).then_some(Ticket { work, turn }));
         });
         granted.await.unwrap_or_default()
+    }
+
+    /// Records how long a majority took to confirm a read position.
+    pub(crate) fn note_confirmation(&self, took: Duration) {
+        self.0.distance.note(took);
     }
 
     /// The number of rounds so far.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use eunoe_store::Deferral;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
-use super::spacing::{INTERVAL_MAX, Spacing, Wait};
+use super::spacing::{Spacing, Wait};
 use super::{Latch, Rounds, Seat, Ticket, Turn, Work, latch};
 use crate::StateObserver;
 use crate::network::Links;
@@ -45,7 +45,7 @@ impl Scheduler {
             // A slow group or a distant peer must not hold up the others.
             let overdue = async {
                 self.rounds.until_ready(0).await;
-                sleep_until(started + INTERVAL_MAX).await;
+                sleep_until(started + self.rounds.0.distance.interval()).await;
             };
             let has_ended = tokio::select! {
                 biased;

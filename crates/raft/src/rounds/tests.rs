@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until};
 
+use super::distance::{DISTANT_INTERVAL, SLOW_MIN};
 use super::spacing::{INTERVAL_MAX, UNSPACED_ROUNDS};
 use super::*;
 use crate::network::Links;
@@ -135,6 +136,17 @@ async fn a_stuck_group_delays_the_others_once() {
     let _stuck = rounds.join(Work::Proposal(GroupId(1))).await;
     let expected = [(INTERVAL_MAX.as_millis(), 1), (20, 1)];
     assert_eq!(turns(&rounds, 2, &[1, 20]).await, expected);
+}
+
+#[tokio::test(start_paused = true)]
+async fn rounds_follow_closely_only_while_every_confirmation_is_slow() {
+    for (last_confirmation, interval) in [(20 * MS, DISTANT_INTERVAL), (MS, INTERVAL_MAX)] {
+        let rounds = started();
+        (0..SLOW_MIN).for_each(|_| rounds.note_confirmation(20 * MS));
+        rounds.note_confirmation(last_confirmation);
+        let _unconfirmed = rounds.join(Work::Proposal(GroupId(1))).await;
+        assert_eq!(turns(&rounds, 2, &[1]).await, [(interval.as_millis(), 1)]);
+    }
 }
 
 #[tokio::test(start_paused = true)]

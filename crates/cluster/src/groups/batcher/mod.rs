@@ -1,21 +1,23 @@
-//! The proposal batcher collects operations while a command is in flight, and proposes them as one command in the
-//! node's next round.
+//! The proposal batcher collects operations, and proposes them as one command in the node's next round.
+
+mod command;
+mod pipeline;
 
 use std::sync::Arc;
 
 use eunoe_core::data;
-use eunoe_raft::{GroupHandle, MessageStage, RoundReceiver, RoundSender, Turn};
+use eunoe_raft::{GroupHandle, RoundReceiver, RoundSender, Turn};
 use eunoe_types::limits;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 
 use super::route::Routes;
-use super::{PROPOSE_TIMEOUT, PROPOSE_TIMEOUT_MIN, SubmitError, Submitted, proposal};
+use super::{SubmitError, Submitted};
 use crate::peer::calls::Peers;
-use crate::telemetry::attribute::Attribute;
-use crate::telemetry::metrics;
-use crate::telemetry::trace::{self, Stage};
+use crate::telemetry::trace;
+use command::Command;
+use pipeline::Pipeline;
 
 /// Maximum operations queued in one batcher.
 const QUEUE_OPERATIONS: usize = 8_192;
@@ -145,13 +147,15 @@ fn pending(
 
 async fn run(group: Arc<Routes>, peers: Peers, mut waiting: RoundReceiver<Pending>) {
     let mut ready = Vec::new();
-    let mut turn = Turn::default();
-    while let Some(next) = waiting
-        .collect(turn, &mut ready, limits::COMMAND_OPERATIONS_MAX)
-        .await
-    {
-        turn = next;
-        send(&group, &peers, &mut turn, take_batch(&mut ready)).await;
+    let mut pipeline = Pipeline::new(&group, &peers);
+    loop {
+        let next = waiting.collect(Turn::default(), &mut ready, limits::COMMAND_OPERATIONS_MAX);
+        let Some(turn) = pipeline.advance_during(next).await else {
+            return pipeline.finish_all().await;
+        };
+        if let Some(command) = Command::new(take_batch(&mut ready), &turn) {
+            pipeline.propose(command, turn).await;
+        }
     }
 }
 
@@ -168,40 +172,4 @@ fn take_batch(ready: &mut Vec<Pending>) -> Vec<Pending> {
     };
     let count = ready.iter().take_while(fits).count();
     ready.drain(..count).collect()
-}
-
-async fn send(group: &Routes, peers: &Peers, turn: &mut Turn, batch: Vec<Pending>) {
-    // The first operation has waited longest.
-    let Some(oldest) = batch.first().map(|pending| pending.since) else {
-        return;
-    };
-    if turn.is_in_round() {
-        MessageStage::Round.record(oldest.elapsed());
-    }
-    let operations = Vec::from_iter(batch.iter().flat_map(Pending::operations));
-    let count = operations.len();
-    let command = data::encode_command(operations.into_iter());
-    let deadline = (oldest + PROPOSE_TIMEOUT).max(Instant::now() + PROPOSE_TIMEOUT_MIN);
-    // A command serves many calls but appears in at most one trace.
-    let span = batch.iter().find_map(|pending| pending.span.clone());
-    metrics::values(&metrics::BATCH, count as f64, &[]);
-    let started = Instant::now();
-    let labels = [Attribute::Group(group.remote.id())];
-    let proposed = proposal::propose_data(group, peers, turn, command.into(), deadline);
-    let response = trace::under(span, Stage::Propose, &labels, proposed).await;
-    metrics::record_duration(&metrics::PROPOSE, started.elapsed(), &[]);
-    let mut replies = response.and_then(|replies| match replies.len() == count {
-        true => Ok(replies.into_iter()),
-        // The command took effect, but its reply is malformed.
-        false => Err(SubmitError::Unknown),
-    });
-    for pending in batch {
-        let reply = replies.as_mut().map_err(|error| *error).and_then(|replies| {
-            let leading = pending.leading.as_ref().and_then(|_| replies.next());
-            let rejection = leading.filter(|reply| matches!(reply, data::Reply::Rejected(_)));
-            proposal::in_this_group(rejection.or(replies.next()).ok_or(SubmitError::Unknown)?)
-        });
-        // If the caller has disconnected, the reply is not needed.
-        let _gone = pending.reply.send(reply);
-    }
 }
