@@ -73,6 +73,10 @@ pub enum Sabotage {
     CompletionAsWithdrawal,
     /// A purpose key that something keeps also keeps the messages under it that nothing protects.
     KeptKeyKeepsAll,
+    /// A new person's conversation is stored under the rules that the node had before it created their keys.
+    UnconfirmedRules,
+    /// A new person's status is committed before the evidence of their consent.
+    StatusBeforeEvidence,
 }
 
 /// Whether `fault` is selected. Always false without the feature.

@@ -12,6 +12,7 @@ use eunoe_cluster::groups::{DataGroup, Groups};
 use eunoe_cluster::peer::calls::Peers;
 use eunoe_cluster::telemetry::metrics;
 use eunoe_cluster::telemetry::trace::{self, Stage};
+use eunoe_core::StateView;
 use eunoe_core::control::{self, ErasureRow};
 use eunoe_keyring::Tenant;
 use eunoe_proto::peer::AwaitAppliedRequest;
@@ -150,6 +151,11 @@ impl CallContext {
     /// Starts a call on behalf of a tenant: passes the control barrier and returns the tenant's key.
     pub async fn start_call(&self, tenant: &TenantId) -> ApiResult<Kid> {
         self.quota.take(tenant, 1)?;
+        self.confirm_tenant(tenant).await
+    }
+
+    /// Like [`Self::start_call`], for a call that is already counted.
+    pub async fn confirm_tenant(&self, tenant: &TenantId) -> ApiResult<Kid> {
         self.keys.barrier().await?;
         self.records().require_support().await?;
         let kid = self.known_tenant(tenant).await?.key().kid();
@@ -172,7 +178,19 @@ impl CallContext {
     /// waited for only until the deadline: it applies the fence before it decrypts anything again, and before
     /// it reports a message as readable.
     pub async fn propagate_fences(&self) -> ApiResult<()> {
-        let control_index = self.keys.barrier().await?;
+        self.propagate(self.keys.barrier().await?).await
+    }
+
+    /// Like [`Self::propagate_fences`], for an erasure that this call has created. Its own entry serves as the barrier.
+    pub async fn propagate_new_erasure(&self, id: &ErasureId) -> ApiResult<()> {
+        let is_stored = |view: &dyn StateView| Ok(control::erasure(view, id)?.is_some());
+        match self.groups.wait_for_own_command(is_stored).await {
+            true => self.propagate(self.control_index()).await,
+            false => self.propagate_fences().await,
+        }
+    }
+
+    async fn propagate(&self, control_index: u64) -> ApiResult<()> {
         let control = self.groups.control();
         control.send_commit(control_index);
         // Recovery holders accept no messages.

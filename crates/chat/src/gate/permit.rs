@@ -27,6 +27,15 @@ pub struct Rules {
     pub unconfirmed_since: Option<TimeMs>,
 }
 
+impl Rules {
+    /// Whether they permit the same as others of their tenant. The quota does not count, because it lags anyway.
+    pub(crate) fn is_same_version(&self, other: &Self) -> bool {
+        self.settings_index == other.settings_index
+            && self.is_active == other.is_active
+            && self.unconfirmed_since == other.unconfirmed_since
+    }
+}
+
 /// How content concerns a person.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Involvement {

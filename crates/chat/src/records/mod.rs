@@ -8,6 +8,7 @@ mod fenced;
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::custody::keys::{BARRIER_TIMEOUT, Keys};
 use eunoe_cluster::env::SystemEntropy;
@@ -410,6 +411,13 @@ fn not_encrypted() -> ApiError {
 
 /// Proposes an action to the control group.
 pub async fn propose(groups: &Groups, tenant: Kid, action: RightsAction) -> ApiResult<()> {
+    let command = encode_command(groups, tenant, action)?;
+    let mut turn = groups.control().turn().await;
+    check_reply(&groups.propose_control_in(&mut turn, command).await?)
+}
+
+/// Encodes what [`propose`] would send.
+pub fn encode_command(groups: &Groups, tenant: Kid, action: RightsAction) -> ApiResult<Bytes> {
     let count = match &action {
         RightsAction::Write(WriteRecords { writes, .. }) | RightsAction::PlaceHold { writes, .. } => {
             writes.len()
@@ -419,9 +427,12 @@ pub async fn propose(groups: &Groups, tenant: Kid, action: RightsAction) -> ApiR
     let time = groups.clock().date_or_own();
     let command = Command::Rights(RightsCommand { tenant, time, action }).encode();
     check_size(count, command.len())?;
-    let mut turn = groups.control().turn().await;
-    let reply = groups.propose_control_in(&mut turn, command.into()).await?;
-    match control::Reply::decode(&reply).map_err(Fault::from)? {
+    Ok(command.into())
+}
+
+/// Fails if the control group has rejected such a command.
+pub fn check_reply(reply: &[u8]) -> ApiResult<()> {
+    match control::Reply::decode(reply).map_err(Fault::from)? {
         control::Reply::Rejected(rejection) => Err(rejection_error(rejection)),
         control::Reply::Done | control::Reply::Keys(_) | control::Reply::Erasure { .. } => Ok(()),
     }

@@ -14,6 +14,7 @@ mod recoveries;
 mod remote;
 mod route;
 pub mod serve;
+mod shortcuts;
 mod survivors;
 pub mod table_change;
 mod traffic;
@@ -51,6 +52,7 @@ pub use remote::Following;
 pub use remote::RemoteParts;
 use route::Route;
 use serve::ChangeStreams;
+pub use shortcuts::Chained;
 pub use traffic::Traffic;
 
 /// How long a caller's operation waits for a leader. Shorter than an SDK attempt, so that the caller learns

@@ -12,8 +12,8 @@ use eunoe_vault::Slot;
 
 use super::handler::TransferSigner;
 use super::outcome::{
-    ApprovalRefusal, ChangeOutcome, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome,
-    RootMaterial, RootPart,
+    ApprovalRefusal, ChangeOutcome, GrantError, GrantedLease, GroupChange, OrderedCommands, OrderedReplies,
+    PeerState, ProposeOutcome, RootMaterial, RootPart,
 };
 use super::plain::PlainCalls;
 use super::replica::ReplicaCalls;
@@ -34,6 +34,15 @@ pub trait PeerCalls: PlainCalls + ReplicaCalls {
     /// Forwards an encrypted command to `to`, the presumed leader of `group`. Completes within `deadline`.
     async fn propose(&self, to: NodeId, group: GroupId, command: Bytes, deadline: Duration)
     -> ProposeOutcome;
+
+    /// Forwards two commands to `to`, the presumed leader of both their groups. After `None`, each may or may not take
+    /// effect. Completes within `deadline`.
+    async fn propose_in_order(
+        &self,
+        to: NodeId,
+        commands: OrderedCommands,
+        deadline: Duration,
+    ) -> Option<OrderedReplies>;
 
     /// Requests a group change from `to`, the presumed leader of `group`. Completes within `deadline`.
     async fn change_group(

@@ -1,13 +1,14 @@
 //! The non-Raft requests that a node serves for its peers.
 
 use bytes::Bytes;
+use eunoe_core::data;
 use eunoe_crypto::SecretBytes;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use eunoe_vault::Slot;
 
 use super::outcome::{
-    ApprovalRefusal, ChangeOutcome, GrantedLease, GroupChange, PeerState, ProposeOutcome, RefusedGrant,
-    RootMaterial, RootPart,
+    ApprovalRefusal, ChangeOutcome, GrantedLease, GroupChange, OrderedCommands, OrderedReplies, PeerState,
+    ProposeOutcome, RefusedGrant, RootMaterial, RootPart,
 };
 use super::plain::PlainHandler;
 use super::replica::ReplicaHandler;
@@ -34,6 +35,23 @@ pub trait TransferSigner: Send + Sync {
 pub trait PeerHandler: TransferSigner + PlainHandler + ReplicaHandler {
     /// Proposes a command to `group`, if this node leads it.
     async fn propose(&self, from: NodeId, group: GroupId, command: Bytes) -> ProposeOutcome;
+
+    /// Proposes a data group's command, and once that is committed without a rejection, the control group's.
+    async fn propose_in_order(&self, from: NodeId, commands: OrderedCommands) -> Option<OrderedReplies> {
+        let data = self.propose(from, commands.group, commands.data).await.reply()?;
+        let replies = data::decode_replies(&data).ok()?;
+        if replies
+            .iter()
+            .any(|reply| matches!(reply, data::Reply::Rejected(_)))
+        {
+            return None;
+        }
+        let control = self
+            .propose(from, GroupId::CONTROL, commands.control)
+            .await
+            .reply();
+        Some(OrderedReplies { data, control })
+    }
 
     /// Changes the members or the leadership of `group`, if this node leads it.
     async fn change_group(&self, from: NodeId, group: GroupId, change: GroupChange) -> ChangeOutcome;

@@ -33,6 +33,13 @@ pub enum ProposeOutcome {
 }
 
 impl ProposeOutcome {
+    pub(super) fn reply(self) -> Option<Bytes> {
+        let Self::Reply(reply) = self else { return None };
+        Some(reply)
+    }
+}
+
+impl ProposeOutcome {
     /// Whether the proposal is known to have had no effect. `None` for a reply, since the proposal was
     /// applied.
     pub fn outcome(&self) -> Option<Outcome> {
@@ -322,4 +329,22 @@ impl PeerState {
             lease_ms: self.lease_ms,
         }
     }
+}
+
+/// A command for a data group, and one for the control group that must follow it.
+pub struct OrderedCommands {
+    /// The data group.
+    pub group: GroupId,
+    /// Its command.
+    pub data: Bytes,
+    /// It is proposed only once the data group has accepted every operation.
+    pub control: Bytes,
+}
+
+/// The replies to [`OrderedCommands`], if the data group has accepted every operation.
+pub struct OrderedReplies {
+    /// The data group's.
+    pub data: Bytes,
+    /// The control group's. Without one, its command may or may not take effect.
+    pub control: Option<Bytes>,
 }

@@ -17,6 +17,7 @@ use eunoe_chat::storage::redaction::redact_due;
 use eunoe_chat::storage::scan::{self, Conversations, SealedMessage, SealedMessages};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::{DataGroup, Groups};
+use eunoe_core::ShardRange;
 use eunoe_core::control::{self, Command, RequestErasure, RightsAction, WriteRecords};
 use eunoe_core::data::{
     ConversationRow, FirstVisitor, ParticipantByKey, ParticipantKind, ParticipantsOf, Profile,
@@ -24,7 +25,7 @@ use eunoe_core::data::{
 use eunoe_core::record::{Collection, Expected, RecordName};
 use eunoe_proto::record::ErasureNote;
 use eunoe_types::{ConversationId, ErasureId, ErrorCode, Fault, Kid, limits};
-use futures::future::try_join_all;
+use futures::future::{join_all, try_join_all};
 
 use crate::clearance::{Cause, Clearance};
 
@@ -124,11 +125,38 @@ pub(crate) struct Survey {
     pub(crate) of_others: Vec<ConversationId>,
 }
 
+/// The shards whose groups have passed a barrier since a call arrived.
+#[derive(Clone)]
+pub(crate) struct CurrentShards(Vec<ShardRange>);
+
+impl CurrentShards {
+    /// Passes the barriers of all data groups that respond in time.
+    pub(crate) async fn confirm(groups: &Groups) -> Self {
+        let pass = async |group: DataGroup<'_>| {
+            let passed = group.barrier(DATA_TIMEOUT).await;
+            passed.is_ok().then(|| group.shards())
+        };
+        let passed = join_all(groups.data().into_iter().map(pass)).await;
+        Self(passed.into_iter().flatten().collect())
+    }
+
+    /// A barrier also covers the child of a later split.
+    fn include(&self, group: DataGroup<'_>) -> bool {
+        self.0
+            .iter()
+            .any(|shards| shards.contains(group.shards().first()))
+    }
+}
+
 /// Scans the conversations in use of a person's keys.
 pub(crate) async fn survey(groups: &Groups, people: &[Kid]) -> Result<Survey, Fault> {
+    survey_of(groups, people, &CurrentShards::confirm(groups).await).await
+}
+
+async fn survey_of(groups: &Groups, people: &[Kid], current: &CurrentShards) -> Result<Survey, Fault> {
     let scan = async |group: DataGroup<'_>| {
         let mut part = Survey::default();
-        let is_current = group.barrier(DATA_TIMEOUT).await.is_ok();
+        let is_current = current.include(group);
         match survey_group(groups, group, people, &mut part).await {
             Ok(coverage) => part.coverage = is_current.then_some(coverage),
             Err(error) => error.fault.map_or(Ok(()), Err)?,
@@ -225,11 +253,15 @@ impl ErasureCascade {
         people: &[Kid],
         others: &[Kid],
         includes_others: bool,
+        current: Option<&CurrentShards>,
     ) -> ApiResult<Option<Coverage>> {
         if !people.contains(&request.target) {
             return Ok(None);
         }
-        let survey = survey(&self.context.groups, people).await?;
+        let survey = match current {
+            Some(current) => survey_of(&self.context.groups, people, current).await?,
+            None => survey(&self.context.groups, people).await?,
+        };
         if !includes_others && !survey.of_others.is_empty() {
             return Err(conversations_of_others(&survey.of_others));
         }

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 
 use super::ErasureService;
 pub use crate::cascade::Coverage;
+use crate::cascade::CurrentShards;
 use crate::clearance::{Cause, Obstacle, outage};
 use crate::stored::deferred_id;
 use crate::subjects::erasing::{Order, Started};
@@ -128,8 +129,11 @@ impl ErasureService {
         self.context.quota.take(tenant_id, 1)?;
         let tenant = self.context.known_tenant(tenant_id).await?;
         // Resolve the name against current state: another node may have assigned it a new key.
-        self.context.keys.barrier().await?;
-        let order = Box::pin(self.order(&tenant, tenant_id, caller, &mut request)).await?;
+        let current = Box::pin(self.pass_barriers(&request.target)).await?;
+        let order = Order {
+            current,
+            ..Box::pin(self.order(&tenant, tenant_id, caller, &mut request)).await?
+        };
         let target = order.request.target;
         let opening = self.commitment_opening(&tenant, &request.target, target)?;
         // Release the keys first: waiting for a quorum may take a long time.
@@ -150,7 +154,9 @@ impl ErasureService {
         };
         match reply {
             Reply::Erasure { id, created } => {
-                let view = self.confirm_fence(&id, started).await?;
+                let view = self
+                    .confirm_fence(&id, created && order.cause == Cause::Request, started)
+                    .await?;
                 let later_id = match view.row.target == view.row.tenant && order.cause == Cause::Request {
                     true => self.rights.id_after_cancellation(&order.request)?,
                     false => None,
@@ -170,6 +176,18 @@ impl ErasureService {
             Reply::Rejected(rejection) => Err(erasure_rejection(rejection)),
             Reply::Done | Reply::Keys(_) => Err(ApiError::internal("unexpected reply to an erasure command")),
         }
+    }
+
+    /// Passes the control barrier. For a person, also those that the scan of their conversations needs.
+    async fn pass_barriers(&self, target: &ErasureTarget) -> ApiResult<Option<CurrentShards>> {
+        let data = async {
+            Ok(match target {
+                ErasureTarget::Subject(_) => Some(CurrentShards::confirm(&self.context.groups).await),
+                ErasureTarget::Conversation(_) | ErasureTarget::Tenant => None,
+            })
+        };
+        let (_, current) = tokio::try_join!(biased; self.context.keys.barrier(), data)?;
+        Ok(current)
     }
 
     /// Resolves a request. Its target becomes the stored spelling.
@@ -232,12 +250,14 @@ impl ErasureService {
         })
     }
 
-    /// Waits until every node enforces an erasure's fence, and returns the erasure unless it was cancelled.
-    async fn confirm_fence(&self, id: &ErasureId, started: Instant) -> ApiResult<ErasureView> {
-        self.context
-            .propagate_fences()
-            .await
-            .map_err(ApiError::after_the_effect)?;
+    /// Waits until every node enforces an erasure's fence, and returns the erasure unless it was cancelled. `is_own` says
+    /// that this call's command has both created and fenced it.
+    async fn confirm_fence(&self, id: &ErasureId, is_own: bool, started: Instant) -> ApiResult<ErasureView> {
+        let propagated = match is_own {
+            true => self.context.propagate_new_erasure(id).await,
+            false => self.context.propagate_fences().await,
+        };
+        propagated.map_err(ApiError::after_the_effect)?;
         metrics::record_duration(&metrics::FENCE, started.elapsed(), &[]);
         let view = self.erasure_view(id)?;
         let view = view.ok_or_else(|| ApiError::internal("an erasure is missing from the state"))?;

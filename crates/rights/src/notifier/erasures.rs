@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use eunoe_chat::call::random_id;
-use eunoe_chat::records::{self, unchanged};
+use eunoe_chat::records::{self, is_conflict, retry_conflicts, unchanged};
 use eunoe_chat::storage::reach::Reach;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control::{ErasureState, RequestErasure, RightsAction, WriteRecords};
@@ -71,10 +71,26 @@ fn annex(erasure: &ErasureId, deliveries: &Deliveries) -> Annex {
 
 impl Notifier {
     /// Writes the notifications of an erasure of a person or a conversation that has not started yet.
+    /// `is_current` says that the caller has just passed the control barrier.
     pub(crate) async fn prepare_erasure_notifications(
         &self,
         request: &RequestErasure,
         people: &[Kid],
+        is_current: bool,
+    ) -> ApiResult<()> {
+        match Box::pin(self.try_to_prepare(request, people, is_current)).await {
+            Err(error) if is_conflict(&error) => {
+                retry_conflicts(|| self.try_to_prepare(request, people, false)).await
+            }
+            prepared => prepared,
+        }
+    }
+
+    async fn try_to_prepare(
+        &self,
+        request: &RequestErasure,
+        people: &[Kid],
+        is_current: bool,
     ) -> ApiResult<()> {
         let tenant = request.tenant;
         let id = request.id;
@@ -83,7 +99,9 @@ impl Notifier {
         if recipients.is_empty() || request.target == tenant || !self.context.groups.is_in_use(tenant)? {
             return Ok(());
         }
-        self.context.keys.barrier().await?;
+        if !is_current {
+            self.context.keys.barrier().await?;
+        }
         // Read before the erasure's row: an acknowledgement in between then makes the write conflict.
         let earlier = self
             .context

@@ -12,7 +12,7 @@ use eunoe_proto::rights::{CaseStep, CaseStepKind};
 use eunoe_types::{ErasureId, Kid, RequesterMac, Role, TenantId};
 
 use super::RightsService;
-use crate::cascade::{Coverage, covered};
+use crate::cascade::{Coverage, CurrentShards, covered};
 use crate::clearance::{Cause, Clearance, Duty, Obstacle};
 use crate::stored::fence_of;
 
@@ -32,6 +32,8 @@ pub(crate) struct Order<'a> {
     pub(crate) is_joined: bool,
     /// Who asks now. `None` for the cluster itself.
     pub(crate) by: Option<(&'a TenantId, &'a Caller)>,
+    /// Set if the control group and these shards have passed a barrier since the request arrived.
+    pub(crate) current: Option<CurrentShards>,
 }
 
 impl Order<'_> {
@@ -43,6 +45,7 @@ impl Order<'_> {
             includes_others: false,
             is_joined: false,
             by: None,
+            current: None,
         }
     }
 
@@ -68,9 +71,13 @@ impl RightsService {
             in_use.clear();
         }
         let all = [&in_use[..], people.waiting()].concat();
-        let prepared = self
-            .cascade
-            .prepare(request, &in_use, &order.spellings, order.includes_others);
+        let prepared = self.cascade.prepare(
+            request,
+            &in_use,
+            &order.spellings,
+            order.includes_others,
+            order.current.as_ref(),
+        );
         let coverage = Box::pin(prepared).await?;
         let companions = [&all[..], &order.spellings, &request.same_name_keys].concat();
         let mut clearance = Clearance::of(self.context.records(), request.tenant).including(companions);
@@ -86,7 +93,9 @@ impl RightsService {
         self.note_erasure(order, &in_use).await?;
         retry_conflicts(|| self.leave_open_cases(request.tenant, &in_use)).await?;
         if order.cause.has(Duty::NotifyRecipients) {
-            retry_conflicts(|| self.notifier.prepare_erasure_notifications(request, &all)).await?;
+            self.notifier
+                .prepare_erasure_notifications(request, &all, order.current.is_some())
+                .await?;
         }
         let (id, created) = match cleared.erase(groups, request).await? {
             Reply::Erasure { id, created } => (id, created),

@@ -369,6 +369,22 @@ impl RightsService {
     /// recipients. They bind every node when this returns, even if nothing has changed: an earlier attempt may
     /// have stored them without waiting.
     pub(super) async fn commit(&self, family: &Family, urgent: bool) -> ApiResult<()> {
+        let batch = self.status_batch(family, urgent).await?;
+        let is_binding = batch.is_binding;
+        if !batch.writes.is_empty() || !batch.adoptions.is_empty() {
+            records::propose(&self.context.groups, family.tenant, RightsAction::Write(batch)).await?;
+        }
+        if is_binding {
+            self.context
+                .propagate_fences()
+                .await
+                .map_err(ApiError::after_the_effect)?;
+        }
+        Ok(())
+    }
+
+    /// Returns what [`commit`](Self::commit) writes.
+    pub(super) async fn status_batch(&self, family: &Family, urgent: bool) -> ApiResult<WriteRecords> {
         let tenant = family.tenant;
         let mut batch = family.batch.clone();
         let has_details = self.context.records().supports(Capability::PersonDetails).await?;
@@ -395,17 +411,7 @@ impl RightsService {
             self.notifier
                 .status_notifications(tenant, &changes.collect::<Vec<_>>())?,
         );
-        let is_binding = batch.is_binding;
-        if !batch.writes.is_empty() || !batch.adoptions.is_empty() {
-            records::propose(&self.context.groups, tenant, RightsAction::Write(batch)).await?;
-        }
-        if is_binding {
-            self.context
-                .propagate_fences()
-                .await
-                .map_err(ApiError::after_the_effect)?;
-        }
-        Ok(())
+        Ok(batch)
     }
 
     /// Returns the status of a key as the API reports it.

@@ -3,24 +3,27 @@
 //! A new person takes three commands: all keys; the notice, the evidence and the conversation; and the status,
 //! which must follow its evidence. Any other case takes the separate calls, in their order.
 
+use bytes::Bytes;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::permit::{self, is_based_on_consent};
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::messaging::create::Creation;
 use eunoe_chat::messaging::{ConversationView, NewConversation};
-use eunoe_chat::records::{is_conflict, retry_conflicts};
+use eunoe_chat::records::{self, is_conflict, retry_conflicts};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::control::RightsAction;
 use eunoe_core::record::{Expected, RecordWrite};
 use eunoe_proto::record::{PurposeStatus, Status};
 use eunoe_proto::rights::{
     NoticeShown, PurposeDecision, PurposeState, RecordConsentRequest, RecordNoticeShownRequest,
     StartConversationRequest,
 };
-use eunoe_types::{Kid, Outcome, TenantId, limits};
+use eunoe_types::sabotage::{self, Sabotage};
+use eunoe_types::{ConversationId, Kid, Outcome, TenantId, limits};
 
 use super::RightsService;
 use super::consent::{check_choice, not_based_on_consent, not_shown};
-use super::family::grant_name;
+use super::family::{Family, grant_name};
 use super::notices::shown_name;
 use super::repeat::Repeat;
 
@@ -42,7 +45,21 @@ struct Choice {
     decisions: Vec<PurposeDecision>,
 }
 
+/// A start whose notice and consents the policy accepts.
+struct Checked {
+    tenant: Kid,
+    choice: Choice,
+    /// A known person's consents may still overcome its refusal.
+    creation: ApiResult<Creation>,
+}
+
 impl Choice {
+    /// The names of a new person's purpose keys.
+    fn grants(&self) -> Vec<Vec<u8>> {
+        let purposes = self.decisions.iter().map(|it| &it.purpose);
+        Vec::from_iter(purposes.map(|purpose| grant_name(Expected::Absent, purpose)))
+    }
+
     /// The status that it gives a new person, as far as the policy check reads it.
     fn status(&self) -> Status {
         let entry = |decision: &PurposeDecision| PurposeStatus {
@@ -82,10 +99,15 @@ impl RightsService {
         if !request.consented_purposes.is_empty() {
             check_choice(request.method(), request.preselected, &request.evidence)?;
         }
-        let tenant = self.context.start_call(tenant_id).await?;
-        let choice = self.choice(tenant, request)?;
-        let granted = choice.status();
-        let checked = Box::pin(self.chat.check_creation(tenant_id, new.clone(), Some(&granted))).await;
+        self.context.quota.take(tenant_id, 1)?;
+        let Checked {
+            tenant,
+            choice,
+            creation: checked,
+        } = match Box::pin(self.check_without_barrier(tenant_id, &new, request)).await? {
+            Some(checked) => checked,
+            None => Box::pin(self.check_start(tenant_id, &new, request)).await?,
+        };
         let has_unused_name = checked.as_ref().is_ok_and(Creation::has_unused_name);
         let repeat = self
             .repeat_of_start(tenant_id, &new, request.if_undecided, has_unused_name)
@@ -114,6 +136,58 @@ impl RightsService {
         let subject = new.participants[visitor].subject.clone();
         let started = Box::pin(self.start_in_steps(tenant_id, caller, new, subject, choice, repeat)).await;
         started.map_err(|error| if has_effect { incomplete(error) } else { error })
+    }
+
+    /// Checks the start of a new person, and creates their keys. `None` for any other start, and instead of a refusal.
+    async fn check_without_barrier(
+        &self,
+        tenant_id: &TenantId,
+        new: &NewConversation,
+        request: &StartConversationRequest,
+    ) -> ApiResult<Option<Checked>> {
+        let Some(rules) = self.chat.rules_for_new_person(tenant_id, new).await? else {
+            return Ok(None);
+        };
+        let tenant = rules.tenant;
+        let Ok(choice) = self.choice(tenant, request) else {
+            return Ok(None);
+        };
+        let creation = self
+            .chat
+            .create_new_person(
+                tenant_id,
+                rules,
+                new.clone(),
+                Some(&choice.status()),
+                &choice.grants(),
+            )
+            .await
+            .map_err(|error| error.within("conversation"))?;
+        Ok(creation.map(|creation| Checked {
+            tenant,
+            choice,
+            creation: Ok(creation),
+        }))
+    }
+
+    async fn check_start(
+        &self,
+        tenant_id: &TenantId,
+        new: &NewConversation,
+        request: &StartConversationRequest,
+    ) -> ApiResult<Checked> {
+        let tenant = self.context.confirm_tenant(tenant_id).await?;
+        let choice = self.choice(tenant, request)?;
+        let granted = choice.status();
+        let creation = self
+            .chat
+            .check_creation(tenant_id, new.clone(), Some(&granted))
+            .await;
+        Ok(Checked {
+            tenant,
+            choice,
+            creation,
+        })
     }
 
     /// Checks the notice and the consents against the policy.
@@ -171,13 +245,9 @@ impl RightsService {
         repeat: Repeat,
     ) -> ApiResult<Option<Started>> {
         let within = |error: ApiError| error.within("conversation");
-        let grants = choice
-            .decisions
-            .iter()
-            .map(|it| grant_name(Expected::Absent, &it.purpose));
         let keys = self
             .chat
-            .create_keys(tenant_id, &mut creation, &Vec::from_iter(grants))
+            .create_keys(tenant_id, &mut creation, &choice.grants())
             .await
             .map_err(within)?;
         let Some(kid) = keys.principal else {
@@ -198,25 +268,44 @@ impl RightsService {
         }
         self.create_purpose_keys(tenant_id, &mut family).await?;
         creation.records = self.choice_records(&subject, choice).await?;
-        let (conversation, created) = self
-            .chat
-            .store_creation(tenant_id, caller, creation, keys)
-            .await
-            .map_err(within)?;
         // As for a consent alone: a node passes a barrier before it refuses, and a restore may lose it.
         family.batch.is_binding = false;
-        self.commit(&family, false)
-            .await
-            .map_err(|error| match is_conflict(&error) {
-                true => error,
-                false => incomplete(error),
-            })?;
+        if sabotage::is(Sabotage::StatusBeforeEvidence) {
+            self.commit(&family, false).await?;
+        }
+        let status = Box::pin(self.status_for_remote_leader(&family, &keys.id)).await?;
+        let stored = self
+            .chat
+            .store_creation(tenant_id, caller, creation, keys, status);
+        let stored = stored.await.map_err(within)?;
+        let committed = match &stored.next_reply {
+            Some(reply) => records::check_reply(reply),
+            None => self.commit(&family, false).await,
+        };
+        committed.map_err(|error| match is_conflict(&error) {
+            true => error,
+            false => incomplete(error),
+        })?;
         Ok(Some(Started {
-            conversation,
-            created,
+            conversation: stored.view,
+            created: stored.is_new,
             shown: Some(choice.shown.clone()),
             decisions: choice.decisions.clone(),
         }))
+    }
+
+    /// Returns the command that stores a new status, if another node can propose it directly after the evidence.
+    async fn status_for_remote_leader(
+        &self,
+        family: &Family,
+        conversation: &ConversationId,
+    ) -> ApiResult<Option<Bytes>> {
+        let groups = &self.context.groups;
+        if !family.is_changed() || groups.common_remote_leader(conversation).is_none() {
+            return Ok(None);
+        }
+        let action = RightsAction::Write(self.status_batch(family, false).await?);
+        records::encode_command(groups, family.tenant, action).map(Some)
     }
 
     /// Returns the record of the notice, and the evidence of each consent.

@@ -7,8 +7,8 @@ use eunoe_cluster::env::SystemEntropy;
 use eunoe_cluster::peer::calls::PeerCalls;
 use eunoe_cluster::peer::handler::TransferSigner;
 use eunoe_cluster::peer::outcome::{
-    ApprovalRefusal, ChangeOutcome, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome,
-    RootMaterial, RootPart,
+    ApprovalRefusal, ChangeOutcome, GrantError, GrantedLease, GroupChange, OrderedCommands, OrderedReplies,
+    PeerState, ProposeOutcome, RootMaterial, RootPart,
 };
 use eunoe_cluster::peer::plain::PlainCalls;
 use eunoe_cluster::telemetry::trace;
@@ -18,8 +18,8 @@ use eunoe_proto::peer as proto;
 use eunoe_proto::peer::propose_response::Outcome;
 use eunoe_proto::peer::{
     ChangeGroupRequest, DrainRequest, EchoRequest, InstallRootRequest, JudgeNodeRequest, OpenHandOverRequest,
-    PingRequest, PossessRequest, ProposeRequest, RelayTypingRequest, ReleaseRootRequest, RenewLeaseRequest,
-    RetireRequest,
+    PingRequest, PossessRequest, ProposeInOrderRequest, ProposeRequest, RelayTypingRequest,
+    ReleaseRootRequest, RenewLeaseRequest, RetireRequest,
 };
 use eunoe_raft::TransportError;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
@@ -112,6 +112,30 @@ impl PeerCalls for PeerClient {
             Ok(Err(status)) if had_no_effect(&status) => ProposeOutcome::Unreachable,
             Ok(Err(_)) | Err(_) => ProposeOutcome::Unknown,
         }
+    }
+
+    async fn propose_in_order(
+        &self,
+        to: NodeId,
+        commands: OrderedCommands,
+        deadline: Duration,
+    ) -> Option<OrderedReplies> {
+        let mut link = self.link(to).ok()?;
+        let request = ProposeInOrderRequest {
+            group: commands.group.0,
+            data_command: commands.data,
+            control_command: commands.control,
+        };
+        let call = link.client.propose_in_order(with_timeout(request, deadline));
+        let response = tokio::time::timeout(deadline, call)
+            .await
+            .ok()?
+            .ok()?
+            .into_inner();
+        Some(OrderedReplies {
+            data: response.data_reply?,
+            control: response.control_reply,
+        })
     }
 
     async fn change_group(

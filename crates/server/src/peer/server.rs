@@ -7,7 +7,9 @@ use eunoe_cluster::identity::directory::PeerDirectory;
 use eunoe_cluster::identity::peer::PeerIdentity;
 use eunoe_cluster::peer::handler::PeerHandler;
 use eunoe_cluster::peer::inbound::RaftInbound;
-use eunoe_cluster::peer::outcome::{ChangeOutcome, ProposeOutcome, RefusedGrant, RootMaterial, RootPart};
+use eunoe_cluster::peer::outcome::{
+    ChangeOutcome, OrderedCommands, ProposeOutcome, RefusedGrant, RootMaterial, RootPart,
+};
 use eunoe_cluster::telemetry::attribute::Attribute;
 use eunoe_cluster::telemetry::trace::{self, Stage};
 use eunoe_crypto::{DeferredShare, HandOver, possession};
@@ -208,6 +210,30 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         Ok(Response::new(ProposeResponse {
             outcome: Some(outcome),
         }))
+    }
+
+    async fn propose_in_order(
+        &self,
+        request: Request<proto::ProposeInOrderRequest>,
+    ) -> Result<Response<proto::ProposeInOrderResponse>, Status> {
+        let peer = identity(&request)?;
+        let parent = trace::remote(request.metadata());
+        let request = request.into_inner();
+        let commands = OrderedCommands {
+            group: GroupId(request.group),
+            data: request.data_command,
+            control: request.control_command,
+        };
+        authorise_group(&self.directory, &peer, commands.group)?;
+        authorise_group(&self.directory, &peer, GroupId::CONTROL)?;
+        let labels = [Attribute::Group(commands.group)];
+        let proposed = self.handler.propose_in_order(peer.node, commands);
+        let replies = trace::under(parent, Stage::ProposeForwarded, &labels, proposed).await;
+        let response = replies.map(|replies| proto::ProposeInOrderResponse {
+            data_reply: Some(replies.data),
+            control_reply: replies.control,
+        });
+        Ok(Response::new(response.unwrap_or_default()))
     }
 
     async fn query(&self, request: Request<QueryRequest>) -> Result<Response<QueryResponse>, Status> {

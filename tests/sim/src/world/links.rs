@@ -7,8 +7,8 @@ use bytes::Bytes;
 use eunoe_cluster::peer::calls::PeerCalls;
 use eunoe_cluster::peer::handler::{PeerHandler as _, TransferSigner};
 use eunoe_cluster::peer::outcome::{
-    ApprovalRefusal, ChangeOutcome, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome,
-    RefusedGrant, RootMaterial, RootPart,
+    ApprovalRefusal, ChangeOutcome, GrantError, GrantedLease, GroupChange, OrderedCommands, OrderedReplies,
+    PeerState, ProposeOutcome, RefusedGrant, RootMaterial, RootPart,
 };
 use eunoe_cluster::peer::plain::{PlainCalls, PlainHandler as _};
 use eunoe_cluster::peer::replica::{Changes, ReplicaCalls, ReplicaHandler as _};
@@ -311,6 +311,18 @@ impl PeerCalls for Links {
             Err(TransportError::Unreachable) => ProposeOutcome::Unreachable,
             Err(_) => ProposeOutcome::Unknown,
         }
+    }
+
+    async fn propose_in_order(
+        &self,
+        to: NodeId,
+        commands: OrderedCommands,
+        deadline: Duration,
+    ) -> Option<OrderedReplies> {
+        let from = self.own;
+        let serve =
+            move |core: Node| boxed(async move { core.handler().propose_in_order(from, commands).await });
+        self.call_node(to, deadline, None, serve).await.ok()?
     }
 
     async fn change_group(

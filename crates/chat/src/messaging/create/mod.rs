@@ -1,12 +1,15 @@
-//! Creates a conversation, once per name. A creation that is refused leaves no key of a person behind.
+//! Creates a conversation, once per name. A creation that is refused leaves no key of a person behind, unless the rules
+//! change during the call.
 
 mod existing;
+mod new_person;
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::custody::keys::FirstKeys;
-use eunoe_cluster::groups::SubmitError;
+use eunoe_cluster::groups::{Chained, SubmitError};
 use eunoe_core::Capability;
 use eunoe_core::data::{
     self, ConversationState, CreateConversation, NewParticipant, Operation, ParticipantKind, Profile, Reply,
@@ -85,6 +88,8 @@ pub struct Creation {
     retention: RetentionClass,
     origin: Option<RecordName>,
     found: Found,
+    /// The keys of its new person, if they are already created.
+    first_keys: Option<FirstKeys>,
     /// Records of the principal, to store in the same command.
     pub records: Vec<RecordWrite>,
 }
@@ -104,12 +109,23 @@ impl Creation {
 
 /// The keys of a conversation to create.
 pub struct CreationKeys {
-    id: ConversationId,
+    /// The conversation's id.
+    pub id: ConversationId,
     /// The principal's key, unless the conversation is its own principal.
     pub principal: Option<Kid>,
     /// The purpose keys of the grants, in order. Empty unless they were created together with the principal's.
     pub purposes: Vec<Kid>,
     kids: Vec<Kid>,
+}
+
+/// A conversation that is stored.
+pub struct StoredCreation {
+    /// The conversation.
+    pub view: ConversationView,
+    /// False if it already existed.
+    pub is_new: bool,
+    /// The reply to the control command that was to follow. Without one, the caller must propose that itself.
+    pub next_reply: Option<Bytes>,
 }
 
 fn differs() -> ApiError {
@@ -150,7 +166,14 @@ impl ChatService {
         new: NewConversation,
     ) -> ApiResult<(ConversationView, bool)> {
         self.context.quota.take(tenant_id, 1)?;
-        let mut creation = Box::pin(self.check_creation(tenant_id, new, None)).await?;
+        let mut checked = None;
+        if let Some(rules) = self.rules_for_new_person(tenant_id, &new).await? {
+            checked = Box::pin(self.create_new_person(tenant_id, rules, new.clone(), None, &[])).await?;
+        }
+        let mut creation = match checked {
+            Some(creation) => creation,
+            None => Box::pin(self.check_creation(tenant_id, new, None)).await?,
+        };
         let mut existing = self.existing(&creation.new, &creation.found).await;
         if existing.is_err() && creation.found.kids.contains(&None) {
             // A concurrent creation may have added those keys, and then the rows.
@@ -162,7 +185,8 @@ impl ChatService {
             return Ok((self.view_of_existing(tenant_id, caller, &id).await?, false));
         }
         let keys = Box::pin(self.create_keys(tenant_id, &mut creation, &[])).await?;
-        Box::pin(self.store_creation(tenant_id, caller, creation, keys)).await
+        let stored = Box::pin(self.store_creation(tenant_id, caller, creation, keys, None)).await?;
+        Ok((stored.view, stored.is_new))
     }
 
     /// Checks a creation against the policy and the stored names, and changes nothing. `granted` is the status that
@@ -170,8 +194,18 @@ impl ChatService {
     pub async fn check_creation(
         &self,
         tenant_id: &TenantId,
+        new: NewConversation,
+        granted: Option<&Status>,
+    ) -> ApiResult<Creation> {
+        self.check(tenant_id, new, granted, granted.is_none()).await
+    }
+
+    async fn check(
+        &self,
+        tenant_id: &TenantId,
         mut new: NewConversation,
         granted: Option<&Status>,
+        may_need_barrier: bool,
     ) -> ApiResult<Creation> {
         let date = |time| self.date("create_time", Some(time));
         new.time = new.time.map(date).transpose()?;
@@ -189,7 +223,7 @@ impl ChatService {
         }
         let name = new.name();
         // The search for an origin has passed the barrier too.
-        let is_current = granted.is_some() || origin.is_some();
+        let is_current = !may_need_barrier || origin.is_some();
         let found = self
             .find_current(&tenant, &mut new, &name, granted, is_current)
             .await?;
@@ -214,6 +248,7 @@ impl ChatService {
             retention,
             origin,
             found,
+            first_keys: None,
             records: Vec::new(),
         })
     }
@@ -227,6 +262,7 @@ impl ChatService {
             new,
             name,
             found,
+            first_keys,
             ..
         }: &mut Creation,
         grants: &[Vec<u8>],
@@ -257,7 +293,10 @@ impl ChatService {
                     unused: found.unused,
                 };
                 let is_new = found.kids[0].is_none();
-                let first = self.principal_keys(&tenant, names, is_new).await?;
+                let first = match first_keys.take() {
+                    Some(first) => first,
+                    None => self.principal_keys(&tenant, names, is_new).await?,
+                };
                 purposes = first.purposes;
                 (Some(first.person), first.conversation)
             }
@@ -313,7 +352,8 @@ impl ChatService {
         })
     }
 
-    /// Stores a conversation. Also returns whether it is new.
+    /// Stores a conversation. `next` is a control command that must follow its records, and that a remote leader may
+    /// propose without another round trip.
     pub async fn store_creation(
         &self,
         tenant_id: &TenantId,
@@ -322,7 +362,8 @@ impl ChatService {
         CreationKeys {
             id, principal, kids, ..
         }: CreationKeys,
-    ) -> ApiResult<(ConversationView, bool)> {
+        next: Option<Bytes>,
+    ) -> ApiResult<StoredCreation> {
         let Creation {
             new,
             retention,
@@ -341,10 +382,10 @@ impl ChatService {
         let execution = self
             .context
             .keys
-            .with_fence_barrier(self.execute_after(&id, records, operation));
+            .with_fence_barrier(self.execute_after(&id, records, operation, next));
         let (reply, origin_stored) =
             tokio::join!(execution, Box::pin(self.store_origin(tenant_kid, origin, &id)));
-        let reply = reply?;
+        let (reply, next_reply) = reply?;
         let Reply::Created { new: is_new } = reply else {
             return Err(reply_error(&reply));
         };
@@ -353,7 +394,11 @@ impl ChatService {
             true => self.view_of_new(id, new, &encrypted).await,
             false => self.view_of_existing(tenant_id, caller, &id).await,
         };
-        Ok((view.map_err(ApiError::after_the_effect)?, is_new))
+        Ok(StoredCreation {
+            view: view.map_err(ApiError::after_the_effect)?,
+            is_new,
+            next_reply,
+        })
     }
 
     /// Returns the tenant whose rules a creation was checked against. Its name may have a new key by now.
@@ -364,17 +409,28 @@ impl ChatService {
             .ok_or_else(ApiError::erased)
     }
 
-    /// Executes an operation in one command with a write of records, whose rejection replaces its reply.
+    /// Executes an operation in one command with a write of records, whose rejection replaces its reply. Also returns the reply to
+    /// `next`, if that went with it.
     async fn execute_after(
         &self,
         id: &ConversationId,
         records: Vec<RecordWrite>,
         operation: Vec<u8>,
-    ) -> ApiResult<Reply> {
+        next: Option<Bytes>,
+    ) -> ApiResult<(Reply, Option<Bytes>)> {
         if records.is_empty() {
-            return self.execute(id, operation).await;
+            return Ok((self.execute(id, operation).await?, None));
         }
         let write = data::encode_operation(&Operation::WriteRecords(records));
+        if let Some(next) = next {
+            let chained = self
+                .context
+                .groups
+                .submit_pair_then(id, [&write, &operation], next);
+            if let Some(Chained { data, control }) = Box::pin(chained).await {
+                return Ok((data, control));
+            }
+        }
         let deadline = Instant::now() + CAPACITY_TIMEOUT;
         let submitted = self
             .context
@@ -384,7 +440,7 @@ impl ChatService {
         let reply = submitted.await.unwrap_or(Err(SubmitError::Unknown))?;
         match reply == Reply::Rejected(data::Rejection::RecordConflict) {
             true => Err(conflict()),
-            false => Ok(reply),
+            false => Ok((reply, None)),
         }
     }
 

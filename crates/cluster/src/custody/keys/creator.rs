@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
+use eunoe_core::StateView;
 use eunoe_core::control::{self, Command, KeyOutcome, Rejection, Reply};
 use eunoe_keyring::PreparedKey;
 use eunoe_raft::{RoundReceiver, RoundSender, Turn};
 use eunoe_types::Kid;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio_util::task::TaskTracker;
 
-use super::BARRIER_TIMEOUT;
 use crate::api_error::{ApiError, ApiResult};
 use crate::env;
 use crate::groups::{Groups, SubmitError};
@@ -18,6 +18,8 @@ use crate::groups::{Groups, SubmitError};
 const QUEUE: usize = 4_096;
 /// Maximum keys per command, about 300 KiB.
 const COMMAND_KEYS: usize = 512;
+/// Maximum commands that the leader has in flight. Their order does not matter.
+const IN_FLIGHT_MAX: usize = 32;
 
 struct Pending {
     /// They are in one command, in this order.
@@ -67,9 +69,8 @@ impl Creator {
 
 async fn run(groups: Arc<Groups>, mut waiting: RoundReceiver<Pending>, tasks: TaskTracker) {
     let mut ready = Vec::<Pending>::new();
-    let mut turn = Turn::default();
-    while let Some(next) = waiting.collect(turn, &mut ready, COMMAND_KEYS).await {
-        turn = next;
+    let in_flight = Arc::new(Semaphore::new(IN_FLIGHT_MAX));
+    while let Some(mut turn) = waiting.collect(Turn::default(), &mut ready, COMMAND_KEYS).await {
         if ready.is_empty() {
             continue;
         }
@@ -80,9 +81,21 @@ async fn run(groups: Arc<Groups>, mut waiting: RoundReceiver<Pending>, tasks: Ta
         });
         let fits = fits.count().max(1);
         let batch = Vec::from_iter(ready.drain(..fits));
-        let outcomes = propose(&groups, &mut turn, &batch).await;
-        // A follower applies the command shortly after the leader replies. The next command need not wait for that.
-        tasks.spawn(send_outcomes(Arc::clone(&groups), batch, outcomes));
+        // Rounds space only the leader's commands. Another node collects callers while it waits for a reply.
+        let is_spaced = turn.is_in_round() && groups.control().leadership().is_leader;
+        let permit = Arc::clone(&in_flight).try_acquire_owned().ok();
+        let groups = Arc::clone(&groups);
+        if let Some(permit) = permit.filter(|_| is_spaced) {
+            tasks.spawn(async move {
+                let outcomes = propose(&groups, &mut turn, &batch).await;
+                drop((turn, permit));
+                send_outcomes(groups, batch, outcomes).await;
+            });
+        } else {
+            let outcomes = propose(&groups, &mut turn, &batch).await;
+            // A follower applies the command shortly after the leader replies. The next command need not wait for that.
+            tasks.spawn(send_outcomes(groups, batch, outcomes));
+        }
     }
 }
 
@@ -134,24 +147,8 @@ async fn send_outcomes(
 /// knows the fences before it. A caller that creates a subject's key must see any acknowledged erasure of
 /// that subject. Returns false on timeout.
 async fn wait_created(groups: &Groups, kid: &Kid) -> bool {
-    let control = groups.control();
-    let mut applied = control.watch_applied();
-    let waiting = async {
-        loop {
-            applied.mark_unchanged();
-            match control.with_view(|view| control::key_state(view, kid)) {
-                Ok(Ok(Some(_))) => return control.wait_announced(BARRIER_TIMEOUT).await.is_ok(),
-                Ok(Ok(None)) => {}
-                // The next lookup of the key reports the fault.
-                Ok(Err(_)) | Err(_) => return false,
-            }
-            if applied.changed().await.is_err() {
-                return false;
-            }
-        }
-    };
-    let waited = tokio::time::timeout(BARRIER_TIMEOUT, waiting).await;
-    waited.unwrap_or(false)
+    let is_created = |view: &dyn StateView| Ok(control::key_state(view, kid)?.is_some());
+    groups.wait_for_own_command(is_created).await
 }
 
 fn outcomes(reply: &[u8], expected: usize) -> Result<Vec<KeyOutcome>, SubmitError> {

@@ -17,6 +17,7 @@ use eunoe_proto::{accountability, desk};
 use eunoe_rights::erasure::cancel::ErasureCanceller;
 use eunoe_rights::erasure::request::{ErasureRequest, ErasureTarget};
 use eunoe_rights::subjects::RightsService;
+use eunoe_rights::subjects::start::Started;
 use eunoe_types::{ConversationId, ErasureId, RetentionPeriods, Role, TenantId, TimeMs};
 
 use super::ops::{By, Chat, Op, Outcome, Purpose, Step, Wait, Who};
@@ -141,6 +142,10 @@ pub(super) struct Calls {
 
 impl Calls {
     pub(super) async fn put_policy(&self, description: &str) -> ApiResult<()> {
+        self.put_policy_with_notice(description, "A notice").await
+    }
+
+    pub(super) async fn put_policy_with_notice(&self, description: &str, notice: &str) -> ApiResult<()> {
         let declare = |name: String, basis: LegalBasis| {
             request!(policy::Purpose {
                 linking: name == "accounts",
@@ -174,7 +179,7 @@ impl Calls {
             notices: vec![request!(policy::Notice {
                 name: NOTICE.into(),
                 purposes: vec![name(Purpose::Offers)],
-                text: "A notice".into()
+                text: notice.into()
             })],
         });
         let request = request!(policy::PutProcessingPolicyRequest { policy: Some(policy) });
@@ -217,7 +222,7 @@ impl Calls {
         match op {
             Op::Write(chat) => drop(Box::pin(self.write(chat, &id, &id)).await?),
             Op::Consent(_) => Box::pin(self.consent(subject, front_end)).await?,
-            Op::Start(..) => Box::pin(self.start(who, &id, front_end)).await?,
+            Op::Start(..) => drop(Box::pin(self.start(who, &id, front_end)).await?),
             Op::Withdraw(_) => {
                 let purpose = name(Purpose::Offers);
                 let request = request!(rights::WithdrawConsentRequest { subject, purpose });
@@ -295,7 +300,7 @@ impl Calls {
             .clone())
     }
 
-    async fn start(&self, who: Who, id: &str, by: &Caller) -> ApiResult<()> {
+    pub(super) async fn start(&self, who: Who, id: &str, by: &Caller) -> ApiResult<Started> {
         let request = request!(rights::StartConversationRequest {
             notice: NOTICE.into(),
             consented_purposes: vec![name(Purpose::Offers)],
@@ -306,7 +311,6 @@ impl Calls {
             .rights
             .start_conversation(&self.tenant, by, new, &request)
             .await
-            .map(drop)
     }
 
     async fn complete(&self, subject: String, purpose: Purpose, resume: bool, by: &Caller) -> ApiResult<()> {

@@ -15,6 +15,7 @@ mod people;
 mod reads;
 mod refusals;
 mod sequence;
+pub mod starts;
 mod waiting;
 
 use std::sync::Arc;

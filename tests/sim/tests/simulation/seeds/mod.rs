@@ -16,6 +16,7 @@ use eunoe_sim::world::faults::links::{Trouble, outlast};
 use eunoe_sim::world::faults::rollback::{Rollback, roll_back};
 use eunoe_sim::world::faults::scenarios::half_removed;
 use eunoe_sim::world::faults::unfenced_tail::unfenced_tail;
+use eunoe_sim::world::model::starts;
 use eunoe_sim::world::moves::losses::{Approval, ok_to_stop, stop_and_lose};
 use eunoe_sim::world::moves::recoveries::lose_and_recover;
 use eunoe_sim::world::moves::scenarios::{Trap, run_trap};
@@ -400,6 +401,20 @@ fn assert_detected(what: &str, options: Options) {
         .find(|seed| !violations(*seed, options).is_empty());
     let seed = found.unwrap_or_else(|| panic!("{what} was not found in {} seeds", DETECTION_SEEDS.count()));
     eprintln!("{what}: found with seed {seed}");
+}
+
+#[test]
+fn a_start_on_a_late_follower_records_the_current_notice() {
+    assert_eq!(starts::notices_after_a_change(1, narrow()), Ok([2, 2]));
+}
+
+#[test]
+fn an_interrupted_start_leaves_no_consent_without_evidence() {
+    let found = starts::interrupt(1, narrow()).unwrap();
+    assert!(
+        found.unproven == 0 && found.proven > 0 && found.undecided > 0,
+        "{found:?}"
+    );
 }
 
 #[test]

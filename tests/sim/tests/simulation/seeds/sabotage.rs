@@ -39,6 +39,25 @@ fn a_delivery_after_the_previous_barrier_is_found() {
 }
 
 #[test]
+fn a_start_under_unconfirmed_rules_is_found() {
+    let options = Options {
+        sabotage: Some(Sabotage::UnconfirmedRules),
+        ..narrow()
+    };
+    assert_eq!(starts::notices_after_a_change(1, options), Ok([2, 1]));
+}
+
+#[test]
+fn a_status_before_its_evidence_is_found() {
+    let options = Options {
+        sabotage: Some(Sabotage::StatusBeforeEvidence),
+        ..narrow()
+    };
+    let found = starts::interrupt(1, options).unwrap();
+    assert!(found.unproven > 0, "{found:?}");
+}
+
+#[test]
 fn a_lease_without_a_round_is_found() {
     assert_sabotage_detected(Sabotage::LeaseWithoutRound);
 }
