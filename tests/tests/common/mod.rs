@@ -2,6 +2,7 @@
 //! `crate::Cluster`, so they use only what both clusters offer.
 #![allow(dead_code, reason = "each test program uses only some of the helpers")]
 
+pub(crate) mod caller;
 pub(crate) mod certificates;
 pub(crate) mod desk;
 pub(crate) mod erasure;

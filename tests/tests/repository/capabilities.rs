@@ -6,7 +6,7 @@ use eunoe_tests::workspace_root;
 
 #[test]
 fn a_file_selects_the_scripted_tests_of_its_capability() {
-    let all = "accountability chat desk erasure faults links rights";
+    let all = "accountability chat desk erasure faults links rights round_trips";
     for (file, expected) in [
         ("crates/desk/src/title.rs", "desk"),
         ("crates/rights/src/erasure/request.rs", "erasure rights"),

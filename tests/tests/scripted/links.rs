@@ -17,7 +17,7 @@ async fn leaders(cluster: &Cluster, asked: u64) -> Vec<Option<u64>> {
     groups.iter().map(|group| group.leader).collect()
 }
 
-async fn until_leads_all(cluster: &Cluster, node: u64) {
+pub(crate) async fn until_leads_all(cluster: &Cluster, node: u64) {
     until_true(&format!("node {node} leads all groups"), async || {
         leaders(cluster, node)
             .await
@@ -28,7 +28,7 @@ async fn until_leads_all(cluster: &Cluster, node: u64) {
 }
 
 /// Sets the round trip of all links of a node.
-async fn set_round_trips(cluster: &Cluster, node: u64, ms: u64) {
+pub(crate) async fn set_round_trips(cluster: &Cluster, node: u64, ms: u64) {
     for other in cluster.nodes().into_iter().filter(|other| *other != node) {
         cluster
             .world

@@ -13,5 +13,6 @@ mod erasure;
 mod faults;
 mod links;
 mod rights;
+mod round_trips;
 
 use cluster::Cluster;

@@ -2,7 +2,6 @@
 //! cluster.
 
 mod appends;
-pub(crate) mod caller;
 mod chat;
 mod cluster;
 mod erasure;
@@ -23,6 +22,7 @@ mod table;
 mod transfers;
 pub(crate) mod world;
 
+pub(crate) use crate::common::caller;
 use eunoe_tests::wait::until;
 
 use state::State;

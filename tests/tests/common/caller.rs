@@ -142,7 +142,7 @@ fn tls(ca: &[u8], identity: Option<&Identity>, protocol: &[u8]) -> TlsConnector 
 }
 
 /// Connects from a loopback address that no legitimate caller uses.
-pub(super) async fn connect_as_attacker(to: &Address) -> io::Result<TcpStream> {
+pub(crate) async fn connect_as_attacker(to: &Address) -> io::Result<TcpStream> {
     let socket = TcpSocket::new_v4()?;
     socket.bind("127.0.0.66:0".parse().unwrap())?;
     let address = to.endpoint.trim_start_matches("https://");
@@ -151,7 +151,7 @@ pub(super) async fn connect_as_attacker(to: &Address) -> io::Result<TcpStream> {
 
 impl Caller {
     /// Opens a bare TLS connection from the attacker's address.
-    pub(super) async fn raw(&self, to: &Address) -> io::Result<TlsStream<TcpStream>> {
+    pub(crate) async fn raw(&self, to: &Address) -> io::Result<TlsStream<TcpStream>> {
         let tcp = connect_as_attacker(to).await?;
         let name = ServerName::try_from("localhost").unwrap();
         tls(&to.ca, self.identity.as_ref(), b"h2")
@@ -180,6 +180,7 @@ impl Caller {
             let address = address.clone();
             async move {
                 let tcp = TcpStream::connect(address).await?;
+                tcp.set_nodelay(true)?;
                 let name = ServerName::try_from("localhost").unwrap();
                 Ok::<_, io::Error>(TokioIo::new(Io(tls.connect(name, tcp).await?)))
             }
