@@ -66,6 +66,7 @@ async fn main() -> Result<(), Failure> {
     // The workloads take turns, so that the idle servers of one take no CPU from another.
     let live = Box::pin(live::run(&plan, &mut record)).await?;
     Box::pin(live::with_own_connections(&plan, &mut record)).await?;
+    Box::pin(live::cities::run(&plan, &mut record)).await?;
     let groups = Box::pin(live::group_costs(&plan, &mut record)).await?;
     let ratios = Box::pin(ratios::run(&plan, &mut record)).await?;
     if plan.includes(Part::Search) {
@@ -98,7 +99,7 @@ async fn compare_calls(eunoe: &Eunoe, plan: &Plan, record: &mut Record) -> Resul
     let nats = Nats::start(dir.path()).await?;
     let redis = Redis::start(dir.path()).await?;
     let certificates = Certificates::of_node(eunoe.dir())?;
-    let postgres = postgres::Cluster::start_with_tls("", &certificates).await?;
+    let postgres = postgres::Cluster::start_with_tls("", &certificates, postgres::Links::Direct).await?;
     let plain = Postgres::prepare(&postgres, &certificates, StorageFormat::Plain).await?;
     let encrypted = Postgres::prepare(&postgres, &certificates, StorageFormat::Aes).await?;
     let streamed = eunoe.variant(Calls::Streamed);

@@ -24,6 +24,7 @@ pub(crate) const ROUND_SECONDS: usize = 20;
 pub(crate) enum Part {
     Live,
     Connections,
+    Cities,
     Groups,
     Calls,
     Import,
@@ -33,9 +34,10 @@ pub(crate) enum Part {
     Search,
 }
 
-const PARTS: [(&str, Part); 9] = [
+const PARTS: [(&str, Part); 10] = [
     ("live", Part::Live),
     ("connections", Part::Connections),
+    ("cities", Part::Cities),
     ("groups", Part::Groups),
     ("calls", Part::Calls),
     ("import", Part::Import),

@@ -3,6 +3,7 @@
 //! what a team would do to support erasure.
 
 use std::fs;
+use std::net::Ipv4Addr;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
@@ -12,6 +13,7 @@ use std::time::Duration;
 
 use eunoe_benches::cases::{CONVERSATIONS, text};
 use eunoe_benches::measure::Load;
+use eunoe_harness::delay::DelayedPort;
 use tokio_postgres::{Client, NoTls, Statement};
 
 use crate::system::{
@@ -29,8 +31,17 @@ pub(crate) enum StorageFormat {
     Aes,
 }
 
+/// How the standbys reach the primary.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Links {
+    Direct,
+    /// Through a proxy, for [`Cluster::delay_links`].
+    Delayable,
+}
+
 /// The primary and its standbys.
 pub(crate) struct Cluster {
+    proxy: Option<DelayedPort>,
     servers: Vec<Server>,
     address: String,
     port: u16,
@@ -87,7 +98,7 @@ impl Account {
 impl Cluster {
     /// `extra` is appended to the settings. `files` are names and contents of private files, which are put
     /// into the data directories.
-    pub(crate) async fn start(extra: &str, files: &[(&str, &[u8])]) -> Result<Self, Failure> {
+    pub(crate) async fn start(extra: &str, files: &[(&str, &[u8])], links: Links) -> Result<Self, Failure> {
         let programs = program("EUNOE_POSTGRES_BIN")?;
         let account = Account::find()?;
         let dir = tempfile::Builder::new().prefix("eunoe-postgres-").tempdir()?;
@@ -126,12 +137,18 @@ impl Cluster {
         let mut servers = vec![start(0)?];
         let address = format!("host=127.0.0.1 port={} user=bench dbname=postgres", ports[0]);
         wait_until_serving("postgres", || connect(&address)).await?;
+        let proxy = match links {
+            Links::Direct => None,
+            Links::Delayable => Some(DelayedPort::start((Ipv4Addr::LOCALHOST, ports[0]).into()).await?),
+        };
+        let primary_port = proxy.as_ref().map_or(ports[0], DelayedPort::port);
         for node in 1..NODES {
             let copy = account.command(&programs.join("pg_basebackup"));
-            run_to_success(with_basebackup_args(copy, ports[0]).arg("-D").arg(data(node)))?;
+            run_to_success(with_basebackup_args(copy, primary_port).arg("-D").arg(data(node)))?;
             servers.push(start(node)?);
         }
         Ok(Self {
+            proxy,
             servers,
             address,
             port: ports[0],
@@ -140,13 +157,26 @@ impl Cluster {
     }
 
     /// Starts it with TLS for clients and standbys.
-    pub(crate) async fn start_with_tls(extra: &str, certificates: &Certificates) -> Result<Self, Failure> {
+    pub(crate) async fn start_with_tls(
+        extra: &str,
+        certificates: &Certificates,
+        links: Links,
+    ) -> Result<Self, Failure> {
         let files = [
             ("server.crt", &certificates.certificate[..]),
             ("server.key", &certificates.key[..]),
         ];
         let settings = format!("ssl = on\nssl_min_protocol_version = 'TLSv1.3'\n{extra}");
-        Self::start(&settings, &files).await
+        Self::start(&settings, &files, links).await
+    }
+
+    /// Adds a delay to each direction of the standbys' links.
+    pub(crate) fn delay_links(&self, delay: Duration) -> Result<(), Failure> {
+        self.proxy
+            .as_ref()
+            .ok_or("the links are direct")?
+            .set_delay(delay);
+        Ok(())
     }
 
     /// The primary's port.

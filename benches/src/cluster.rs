@@ -171,6 +171,11 @@ impl Cluster {
         .await;
     }
 
+    /// Adds a delay to each direction of every link between the nodes. The set-up must be `cuttable`.
+    pub fn delay_all_links(&self, delay: Duration) {
+        self.harness.delay_all_links(delay);
+    }
+
     /// Kills all nodes simultaneously, as `kill -9` does, and restarts them.
     pub async fn kill_and_start(&mut self) {
         self.end_all(Signal::KILL);

@@ -18,6 +18,7 @@ use super::postgres::Postgres;
 use super::subscribers::Subscribers;
 use super::table::{self, Measured};
 use crate::plan::{Part, Plan};
+use crate::postgres::Links;
 use crate::system::Failure;
 use crate::tls::Certificates;
 
@@ -46,7 +47,7 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Option<Compa
     let mut cluster = Cluster::start(plan.live_setup()).await;
     let population = Population::create_with_agents(&cluster, plan.conversations, plan.history()).await?;
     cluster.stop().await;
-    let peer = Postgres::start(&Certificates::of_node(cluster.dir())?, plan).await?;
+    let peer = Postgres::start(&Certificates::of_node(cluster.dir())?, plan, Links::Direct).await?;
     let [mut eunoe, mut unwatched, mut postgres, mut batched] =
         ["Eunoe", "Eunoe, unwatched", "PostgreSQL", "PostgreSQL, batched"].map(Measured::new);
     for round in 1..=plan.rounds {
@@ -176,7 +177,11 @@ pub(crate) async fn with_own_connections(plan: &Plan, record: &mut Record) -> Re
 
 /// Runs one round of a system. The probes and the light rates precede its first one, and a warm-up
 /// the others.
-async fn turn(system: &mut Measured, plan: &Plan, run: impl AsyncFn(f64, Duration) -> Result<Step, Failure>) {
+pub(super) async fn turn(
+    system: &mut Measured,
+    plan: &Plan,
+    run: impl AsyncFn(f64, Duration) -> Result<Step, Failure>,
+) {
     eprintln!(
         "live chat on {}, round {}",
         system.name,

@@ -2,6 +2,7 @@
 
 mod agents;
 pub(crate) mod backups;
+pub(crate) mod cities;
 mod comparison;
 mod competition;
 mod eunoe;

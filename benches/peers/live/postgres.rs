@@ -16,12 +16,14 @@ use tokio_postgres::{AsyncMessage, Client, Row, Statement};
 use super::postgres_batches::{Batched, Store};
 use super::postgres_wal;
 use crate::plan::Plan;
-use crate::postgres::Cluster;
+use crate::postgres::{Cluster, Links};
 use crate::system::{Failure, NODES, PAGE, wait_until_serving};
 use crate::tls::Certificates;
 
 /// Enough for group commit. More backends only compete for the cores.
 const POOL: usize = 32;
+/// Each session waits a round trip for each commit. These allow about 9,000 messages per second at 20 ms.
+const DISTANT_POOL: usize = 192;
 const SETTINGS: &str = "jit = off\nrandom_page_cost = 1.1\ncheckpoint_timeout = 30min\n\
                         plan_cache_mode = force_generic_plan\n";
 const STANDBYS: &str = "SELECT pid FROM pg_stat_replication JOIN pg_stat_ssl USING (pid) \
@@ -47,17 +49,25 @@ pub(super) struct Postgres {
     pub(super) single: Load<PostgresChat>,
     pub(super) batched: Load<Batched<PostgresChat>>,
     _gateways: Vec<Client>,
-    _cluster: Cluster,
+    pub(super) cluster: Cluster,
 }
 
 impl Postgres {
-    pub(super) async fn start(certificates: &Certificates, plan: &Plan) -> Result<Self, Failure> {
-        let cluster = Cluster::start_with_tls(SETTINGS, certificates).await?;
+    pub(super) async fn start(
+        certificates: &Certificates,
+        plan: &Plan,
+        links: Links,
+    ) -> Result<Self, Failure> {
+        let cluster = Cluster::start_with_tls(SETTINGS, certificates, links).await?;
         let primary = cluster.connect_with_tls(certificates).await?;
         populate(&primary, plan).await?;
         postgres_wal::preallocate(&cluster, &primary).await?;
-        let mut sessions = Vec::with_capacity(POOL);
-        for _ in 0..POOL {
+        let pool = match links {
+            Links::Direct => POOL,
+            Links::Delayable => DISTANT_POOL,
+        };
+        let mut sessions = Vec::with_capacity(pool);
+        for _ in 0..pool {
             sessions.push(Session::prepare(cluster.connect_with_tls(certificates).await?).await?);
         }
         let deliveries = Arc::new(Deliveries::new(plan.conversations, plan.history()));
@@ -77,7 +87,7 @@ impl Postgres {
         gateways.push(listen(certificates, cluster.port(), "inboxes", &deliveries, show).await?);
         let chat = Arc::new(PostgresChat {
             idle: Mutex::new(sessions),
-            permits: Semaphore::new(POOL),
+            permits: Semaphore::new(pool),
             next_person: AtomicI64::new(plan.conversations.try_into()?),
         });
         Ok(Self {
@@ -94,7 +104,7 @@ impl Postgres {
                 pids: cluster.pids(),
             },
             _gateways: gateways,
-            _cluster: cluster,
+            cluster,
         })
     }
 }

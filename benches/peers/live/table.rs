@@ -31,11 +31,15 @@ impl Measured {
 
     /// The median from send to delivery at one of the light rates.
     pub(crate) fn light_p50_ms(&self, rate: f64) -> Option<f64> {
+        self.light_step(rate).map(|step| step.p50_ms)
+    }
+
+    pub(super) fn light_step(&self, rate: f64) -> Option<&Step> {
         let mut light = self
             .others
             .iter()
             .filter(|(label, step)| *label == LIGHT && step.fault.is_none());
-        light.find_map(|(_, step)| (step.rate as u64 == rate as u64).then_some(step.p50_ms))
+        light.find_map(|(_, step)| (step.rate as u64 == rate as u64).then_some(step))
     }
 
     /// Every run with its label.
@@ -59,6 +63,8 @@ impl Measured {
                 "delivered": step.delivered,
                 "p50_ms": step.p50_ms,
                 "p99_ms": step.p99_ms,
+                "page_p50_ms": step.page_p50_ms,
+                "new_chat_p50_ms": step.new_chat_p50_ms,
                 "inbox_lag_ms": step.inbox_lag_ms,
                 "server_cpu_us": step.server_cpu_us,
                 "client_cpu_us": step.client_cpu_us,

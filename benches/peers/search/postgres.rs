@@ -2,7 +2,7 @@
 
 use super::texts::{EACH, Query, Texts};
 use super::{Failure, medians};
-use crate::postgres::Cluster;
+use crate::postgres::{Cluster, Links};
 
 /// Messages that are inserted together.
 const BATCH: usize = 10_000;
@@ -24,7 +24,9 @@ pub(super) async fn measure<Chats: Iterator<Item = usize> + Clone>(
     scanned: Chats,
     sought: Chats,
 ) -> Result<Figures, Failure> {
-    let cluster = Cluster::start("", &[]).await.map_err(|it| it.to_string())?;
+    let cluster = Cluster::start("", &[], Links::Direct)
+        .await
+        .map_err(|it| it.to_string())?;
     let client = cluster.connect().await.map_err(|it| it.to_string())?;
     client.batch_execute("CREATE TABLE messages (body text)").await?;
     for first in (0..chats * EACH).step_by(BATCH) {

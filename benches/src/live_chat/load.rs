@@ -1,6 +1,6 @@
 //! Runs the load at one rate. The loop is open: a message is sent when it is due, however slow the system is.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use eunoe_harness::processes::{total_cpu, total_memory_bytes};
@@ -43,6 +43,10 @@ pub struct Step {
     pub p50_ms: f64,
     /// The 99th percentile of that time.
     pub p99_ms: f64,
+    /// The median time to read a page.
+    pub page_p50_ms: f64,
+    /// The median time to start a new person's conversation.
+    pub new_chat_p50_ms: f64,
     /// The longest time until an agent's inbox showed a message, if agents watch.
     pub inbox_lag_ms: Option<f64>,
     /// CPU time of all nodes per message. It includes pages, new conversations and idle subscribers.
@@ -87,7 +91,11 @@ impl<C: Chat> Load<C> {
         let before = total_cpu(&self.pids)?;
         let client_before = own_cpu();
         let mut calls = JoinSet::new();
-        let is_overloaded = !self.send_all(rate, length, &mut calls).await?;
+        let pages = Arc::default();
+        let new_chats = Arc::default();
+        let is_overloaded = !self
+            .send_all(rate, length, &mut calls, &pages, &new_chats)
+            .await?;
         self.drain(&mut calls).await?;
         let server = total_cpu(&self.pids)?.saturating_sub(before);
         let client = own_cpu().saturating_sub(client_before);
@@ -102,6 +110,8 @@ impl<C: Chat> Load<C> {
             delivered,
             p50_ms: ms(percentile(&outcome.latencies, 50)),
             p99_ms: ms(percentile(&outcome.latencies, 99)),
+            page_p50_ms: pages.median_ms(),
+            new_chat_p50_ms: new_chats.median_ms(),
             server_cpu_us: each_us(server),
             client_cpu_us: each_us(client),
             memory_mb: total_memory_bytes(&self.pids)? as f64 / 1e6 / NODES as f64,
@@ -144,7 +154,14 @@ impl<C: Chat> Load<C> {
     }
 
     /// Starts each call when it is due. Returns false if it gave up.
-    async fn send_all(&self, rate: f64, length: Duration, calls: &mut JoinSet<()>) -> Result<bool, Failure> {
+    async fn send_all(
+        &self,
+        rate: f64,
+        length: Duration,
+        calls: &mut JoinSet<()>,
+        pages: &Arc<Times>,
+        new_chats: &Arc<Times>,
+    ) -> Result<bool, Failure> {
         let messages = (rate * length.as_secs_f64()).ceil() as usize;
         // With such a backlog, over 1% of the messages are late. More would only prolong the recovery.
         let backlog_max = (rate as usize).max(messages / 50);
@@ -165,9 +182,9 @@ impl<C: Chat> Load<C> {
             };
             self.send(calls, conversation, seq, scheduled);
             if number % MESSAGES_PER_PAGE == 0 {
-                calls.spawn(page(self.shared()));
+                calls.spawn(Arc::clone(pages).add(page(self.shared())));
             } else if number % MESSAGES_PER_PAGE == MESSAGES_PER_PAGE / 2 {
-                calls.spawn(create(self.shared()));
+                calls.spawn(Arc::clone(new_chats).add(create(self.shared())));
             }
         }
         Ok(true)
@@ -188,6 +205,28 @@ impl<C: Chat> Load<C> {
             }
         }
         Ok(())
+    }
+}
+
+/// The durations of one kind of call.
+#[derive(Default)]
+struct Times(Mutex<Vec<Duration>>);
+
+impl Times {
+    async fn add(self: Arc<Self>, call: impl Future<Output = ()>) {
+        let started = Instant::now();
+        call.await;
+        self.lock().push(started.elapsed());
+    }
+
+    fn median_ms(&self) -> f64 {
+        let mut times = self.lock();
+        times.sort_unstable();
+        ms(percentile(&times, 50))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Vec<Duration>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

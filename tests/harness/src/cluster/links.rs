@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::Deserialize;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::Cluster;
+use crate::delay;
 
 /// A shell command that prints a node's configuration with the peer addresses moved to [`PROXY_IP`].
 /// `listen.peer` is unchanged.
@@ -22,7 +22,6 @@ pub(super) const EDIT: &str =
     "sed '/^\\[\\[members\\]\\]/,/^\\[[^[]/s/^peer = \"127.0.0.1:/peer = \"127.0.0.2:/'";
 /// The address on which the proxy listens, using the ports that the nodes have on 127.0.0.1.
 const PROXY_IP: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
-const BUFFER_BYTES: usize = 64 << 10;
 /// The state of an open connection in `/proc/net/tcp`.
 const ESTABLISHED: &str = "01";
 /// Polling interval while waiting for a configuration file.
@@ -50,6 +49,15 @@ struct LinkFaults {
     unconnectable: Option<u64>,
     /// The node whose links are slow, and the delay added in each direction.
     delayed: Option<(u64, Duration)>,
+    /// The delay of all other links.
+    common_delay: Duration,
+}
+
+impl LinkFaults {
+    fn delay_between(&self, ends: [u64; 2]) -> Duration {
+        let delayed = self.delayed.filter(|(node, _)| ends.contains(node));
+        delayed.map_or(self.common_delay, |(_, delay)| delay)
+    }
 }
 
 /// All links of a cluster. Dropping this closes them.
@@ -137,6 +145,16 @@ impl Cluster {
         let links = self.links.as_ref().expect("the cluster is cuttable");
         let delayed = Some((node, delay));
         links.faults.send_modify(|faults| faults.delayed = delayed);
+    }
+
+    /// Puts each node into a city of its own: adds `delay` in each direction to all traffic between nodes.
+    ///
+    /// # Panics
+    ///
+    /// If the cluster was not started as [`Setup::cuttable`](super::Setup::cuttable).
+    pub fn delay_all_links(&self, delay: Duration) {
+        let links = self.links.as_ref().expect("the cluster is cuttable");
+        links.faults.send_modify(|faults| faults.common_delay = delay);
     }
 }
 
@@ -250,32 +268,16 @@ async fn wait_until_healed(faults: &watch::Receiver<LinkFaults>, ends: [u64; 2])
     faults.wait_for(is_connected).await.map(drop).unwrap_or_default();
 }
 
-/// The delay to add to data that is sent now.
-fn delay(faults: &watch::Receiver<LinkFaults>, ends: [u64; 2]) -> Option<Duration> {
-    let delayed = faults.borrow().delayed.filter(|(node, _)| ends.contains(node));
-    delayed.map(|(_, delay)| delay)
-}
-
 /// Forwards one direction of a connection. As in a real network, data sent while the link is cut arrives once
 /// it is healed, and so does the close.
 async fn forward(
-    mut from: OwnedReadHalf,
-    mut to: OwnedWriteHalf,
+    from: OwnedReadHalf,
+    to: OwnedWriteHalf,
     ends: [u64; 2],
     faults: watch::Receiver<LinkFaults>,
 ) {
-    let mut buffer = vec![0; BUFFER_BYTES];
-    loop {
-        let read = from.read(&mut buffer).await.unwrap_or_default();
-        if let Some(delay) = delay(&faults, ends) {
-            tokio::time::sleep(delay).await;
-        }
-        wait_until_healed(&faults, ends).await;
-        // The task for the other direction detects that `to` has closed.
-        if read == 0 || to.write_all(&buffer[..read]).await.is_err() {
-            return;
-        }
-    }
+    let delay = || faults.borrow().delay_between(ends);
+    delay::forward(from, to, delay, || wait_until_healed(&faults, ends)).await;
 }
 
 /// The node whose process owns the end `from` of a connection.
