@@ -8,7 +8,7 @@ use eunoe_chat::gate::permit::Involvement;
 use eunoe_chat::messaging::ConversationView;
 use eunoe_chat::messaging::conversations::reply_error;
 use eunoe_chat::messaging::dating::already_expired;
-use eunoe_chat::records::retry_conflicts;
+use eunoe_chat::records::{is_conflict, retry_conflicts};
 use eunoe_chat::storage::cache::CachedConversation;
 use eunoe_chat::storage::naming::{ConversationName, Person};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
@@ -88,13 +88,18 @@ impl DeskService {
         let id = &cached.id;
         let attempt = || async {
             let group = self.context.groups.of(id);
-            self.context.barrier_of(group).await?;
             if self.gate.awaits_confirmation(cached.tenant())? {
                 Box::pin(stale_details::remove(&self.chat, self.chat.journal(cached))).await?;
             }
             let version = group.ask(data::DeskOf(*id)).await?.version;
-            self.apply_action(id, DeskAction::AtVersion(version, Box::new(action.clone())))
-                .await
+            let applied = self
+                .apply_action(id, DeskAction::AtVersion(version, Box::new(action.clone())))
+                .await;
+            // The call has passed a barrier, so only a retry needs another.
+            if applied.as_ref().is_err_and(is_conflict) {
+                self.context.barrier_of(group).await?;
+            }
+            applied
         };
         retry_conflicts(attempt).await?;
         let joined = match &action {
