@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Kind, Violation};
-use crate::history::{Call, Chat, Content, History, Operation, Outcome, Reply, Row, Seq, Tick};
+use crate::history::{Call, Chat, Content, History, Operation, Outcome, Page, Reply, Row, Seq, Tick};
 
 /// Checks that every call that started at or after `from` succeeded. The simulation sends only calls that
 /// should.
@@ -26,9 +26,13 @@ pub fn all_agree(history: &History, from: Tick) -> Vec<Violation> {
             continue;
         };
         for row in &page.rows {
-            let (other, first) = *rows.entry((*chat, row.seq)).or_insert((call, row));
+            let known = rows.entry((*chat, row.seq)).or_insert((call, row));
+            if is_empty(known.1) && has_only_positions(page) {
+                *known = (call, row);
+            }
+            let (other, first) = *known;
             if first != row {
-                let what = format!("position {} of {chat}", row.seq);
+                let what = format!("position {} of {chat}: {first:?} and {row:?}", row.seq);
                 found.push(Violation::new(Kind::NodesDiffer, what, &[other, call]));
             }
         }
@@ -41,6 +45,18 @@ pub fn all_agree(history: &History, from: Tick) -> Vec<Violation> {
         }
     }
     found
+}
+
+fn is_empty(row: &Row) -> bool {
+    !row.content.is_readable() && row.author.is_none()
+}
+
+/// Whether a page may be of an erased conversation whose rows are deleted. That happens some time after the erasure, and
+/// gives all its positions one time (ADR 0065).
+fn has_only_positions(page: &Page) -> bool {
+    let is_position =
+        |row: &Row| is_empty(row) && row.content == Content::Erased && row.time == page.rows[0].time;
+    page.rows.iter().all(is_position)
 }
 
 /// Checks that from `from` on, a message's file is readable if and only if the message is readable with its

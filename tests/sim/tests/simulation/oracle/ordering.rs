@@ -222,3 +222,24 @@ fn after_all_faults_every_call_succeeds_and_all_nodes_agree() {
         assert_eq!(liveness::all_agree(&agreed.0, 15), []);
     }
 }
+
+#[test]
+fn erased_messages_may_lose_their_own_times_but_not_get_them_back() {
+    let page = |times: [u64; 2]| {
+        let mut rows = rows(&[0, 0]);
+        rows.iter_mut().zip(times).for_each(|(row, time)| row.time = time);
+        Page {
+            from: 1,
+            rows,
+            end: true,
+        }
+    };
+    let differences = |first, second| {
+        let log = Log::support()
+            .page((12, 13), page(first))
+            .page((14, 15), page(second));
+        liveness::all_agree(&log.0, 12).len()
+    };
+    assert_eq!(differences([1, 2], [2, 2]), 0);
+    assert_eq!(differences([2, 2], [1, 2]), 1);
+}
