@@ -1,8 +1,8 @@
 //! Searches every byte of every file for byte strings (needles), in each encoding that a program might have
 //! leaked them in.
 
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use aho_corasick::{AhoCorasick, MatchKind};
 use base64::Engine as _;
@@ -85,7 +85,9 @@ impl Needles {
         let mut bytes_scanned = 0;
         for path in files_below(dir) {
             findings.extend(self.find_in(&path, path.to_string_lossy().as_bytes()));
-            let bytes = fs::read(&path).expect("read a file of a stopped node");
+            let Some(bytes) = unless_deleted(fs::read(&path)) else {
+                continue;
+            };
             bytes_scanned += bytes.len();
             findings.extend(self.find_in(&path, &bytes));
         }
@@ -99,17 +101,28 @@ impl Needles {
 ///
 /// If a directory cannot be read.
 pub fn files_below(dir: &Path) -> Vec<PathBuf> {
+    files_of(fs::read_dir(dir).expect("read the directory"))
+}
+
+fn files_of(entries: fs::ReadDir) -> Vec<PathBuf> {
     let mut files = Vec::new();
-    let entries = fs::read_dir(dir).expect("read the directory");
     for entry in entries {
         let path = entry.expect("read a directory entry").path();
         if path.is_dir() {
-            files.extend(files_below(&path));
+            files.extend(unless_deleted(fs::read_dir(&path)).into_iter().flat_map(files_of));
         } else {
             files.push(path);
         }
     }
     files
+}
+
+/// A running node deletes files and directories at any time, for example after a compaction.
+fn unless_deleted<T>(read: io::Result<T>) -> Option<T> {
+    match read {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+        read => Some(read.expect("read a node's files")),
+    }
 }
 
 fn encodings(needle: &[u8]) -> Vec<(&'static str, Vec<u8>)> {
