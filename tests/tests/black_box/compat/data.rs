@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::process::Command;
 
-use super::{Cli, Release, stdout_of};
+use super::{Cli, Release, THIRD_APPEND, stdout_of};
 use crate::erasure::SHORT_LEASE;
 use crate::operations::upgrade::run_from_now_on;
 use crate::restore::to_directory;
@@ -128,7 +128,8 @@ impl ReleasedData {
         assert_eq!(read, expected);
     }
 
-    /// Checks the files of these stopped nodes, starts this build on them, and compares what each returns.
+    /// Checks the files of these stopped nodes, starts this build on them, and compares what each returns. Each must
+    /// also recognise the repeat of an append that the release stored.
     pub(super) async fn open_directories(&mut self, nodes: &[u64]) {
         let [old, new] = Cli::both(self.release, &self.cluster);
         new.verify_evidence("erased").await;
@@ -139,6 +140,11 @@ impl ReleasedData {
         run_from_now_on(&self.directory.path().join("eunoed"), &programs::eunoed());
         self.cluster.restart(nodes).await;
         for node in nodes {
+            let repeated = &new.run(&format!("{THIRD_APPEND} --ref kept --node {node}")).await[0];
+            assert_eq!(
+                [&repeated["replayed"], &repeated["seq"]],
+                [&json!(true), &json!(3)]
+            );
             self.assert_unchanged(&self.read(&old, &format!("--node {node}")).await);
         }
     }

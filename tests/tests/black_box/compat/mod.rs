@@ -87,6 +87,9 @@ async fn stdout_of(command: &mut Command) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
+/// The command that stores the third message of [`Cli::store_chat`].
+const THIRD_APPEND: &str = "append --from visitor --text third --request-id third";
+
 /// One build's `eunoe`, run against a cluster with the cluster's directory as its working directory.
 struct Cli {
     program: PathBuf,
@@ -167,7 +170,7 @@ impl Cli {
         for line in [
             "append --from visitor --text first",
             "append --from visitor --text second",
-            "append --from visitor --text third",
+            THIRD_APPEND,
             "edit --seq 1 --text edited",
             "redact --seq 2 --reason withdrawn",
             "attach put --from visitor attachment",
