@@ -216,13 +216,22 @@ async fn a_voter_that_answers_heartbeats_but_stores_nothing_does_not_count_in_a_
     let leader = cluster.leader().await;
     let stuck = 1 + leader % 3;
     let other = 1 + stuck % 3;
+    let group = cluster.group(leader);
+    let lag = || {
+        let peers = group.status().replication;
+        let peer = peers.iter().find(|peer| peer.node == NodeId(stuck));
+        peer.map(|peer| peer.lag)
+    };
+    // An earlier entry that it stores during the check would count as progress.
+    eventually("it has caught up", || lag() == Some(0)).await;
     cluster.net.hold_appends(&[stuck]);
     cluster.acknowledge(&[leader], 1, 100).await;
+    // The check compares with the leader's metrics, which an ack can overtake.
+    eventually("it lacks the entry", || lag() > Some(0)).await;
     let removal = Removal {
         id: NodeId(other),
         allow_no_spare: true,
     };
-    let group = cluster.group(leader);
     assert_eq!(group.may_remove(removal).await, Err(MembershipError::NoMajority));
     cluster.net.hold_appends(&[]);
     cluster.assert_all_contain([1]).await;
