@@ -8,7 +8,6 @@ use eunoe_cluster::config::Limits;
 use eunoe_cluster::config::permits::CallLimits;
 use eunoe_cluster::context::NodeContext;
 use eunoe_keyring::ScanCache;
-use tokio::sync::Semaphore;
 
 use crate::call::CallContext;
 use crate::call::permits::{CallLimiter, Kind};
@@ -17,7 +16,6 @@ use crate::gate::PolicyGate;
 use crate::gate::rule_cache::RuleCache;
 use crate::ledger::buffer::Ledger;
 use crate::ledger::{AccessLedger, flush};
-use crate::messaging::service::RELAYS_MAX;
 use crate::messaging::{ChatService, Hub, presence, screen};
 use crate::retention_rules::RetentionService;
 use crate::storage::cache::ConversationCache;
@@ -106,7 +104,8 @@ impl ChatServices {
             tokens_have_control_index: AtomicBool::new(false),
             marks_positions: AtomicBool::new(false),
             allowances: Default::default(),
-            relays: Arc::new(Semaphore::new(RELAYS_MAX)),
+            draft_rates: Default::default(),
+            relays: Default::default(),
         });
         Self {
             context,

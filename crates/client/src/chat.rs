@@ -207,6 +207,8 @@ calls! {
         /// Redaction is not erasure: the ciphertext remains in Raft logs, files and backups until it is
         /// purged, and its keys are not destroyed.
         redact_message(RedactMessageRequest.request_id) -> RedactMessageResponse;
+        /// Shows a bot's unfinished message to the tails that ask for drafts. Nothing is stored.
+        send_draft(SendDraftRequest) -> SendDraftResponse;
     }
 }
 

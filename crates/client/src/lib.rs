@@ -86,7 +86,8 @@ pub mod types {
         ConversationState, CreateConversationRequest, Data, DetailPurpose, EditMessageRequest,
         EditMessageResponse, ListMessagesResponse, Message, MessageInput, Order, Part, Participant,
         ParticipantKind, Profile, ReadMarker, RedactMessageRequest, RedactMessageResponse, Redaction,
-        RedactionReason, TypingNotice, conversation_name, edit_message_request, part, redact_message_request,
+        RedactionReason, SendDraftRequest, SendDraftResponse, TypingNotice, conversation_name,
+        edit_message_request, part, redact_message_request,
     };
     pub use eunoe_proto::policy::{
         ConfirmRestoreRequest, ConfirmRestoreResponse, Controller, Expiry, GetProcessingPolicyRequest,

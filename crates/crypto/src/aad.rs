@@ -9,6 +9,7 @@ use crate::ContentKey;
 
 const MESSAGE_DOMAIN: &[u8] = b"eunoe/msg/v1";
 const EDIT_DOMAIN: &[u8] = b"eunoe/edit/v1";
+const DRAFT_DOMAIN: &[u8] = b"eunoe/draft/v1";
 const CHUNK_DOMAIN: &[u8] = b"eunoe/chunk/v1";
 const ROW_DOMAIN: &[u8] = b"eunoe/conv-row/v1";
 const RECORD_DOMAIN: &[u8] = b"eunoe/record/v1";
@@ -118,6 +119,28 @@ impl AadSource for EditAad {
 
     fn aad(&self, key: &ContentKey, suite: u8) -> Aad {
         let mut aad = Aad::new(EDIT_DOMAIN);
+        aad.fixed(&self.number.to_le_bytes());
+        self.message.write(&mut aad, key, suite);
+        aad
+    }
+}
+
+/// The AAD of a draft. It cannot be substituted for its finished message, which has the same keys and id.
+#[derive(Clone, Copy, Debug)]
+pub struct DraftAad {
+    /// The AAD of the message's envelope.
+    pub message: MessageAad,
+    /// The number of the draft.
+    pub number: u64,
+}
+
+impl Context for DraftAad {}
+
+impl AadSource for DraftAad {
+    const LABEL: &'static [u8; 3] = b"dft";
+
+    fn aad(&self, key: &ContentKey, suite: u8) -> Aad {
+        let mut aad = Aad::new(DRAFT_DOMAIN);
         aad.fixed(&self.number.to_le_bytes());
         self.message.write(&mut aad, key, suite);
         aad

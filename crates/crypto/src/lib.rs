@@ -30,7 +30,7 @@ mod secret;
 mod sharing;
 mod tree;
 
-pub use aad::{ChunkAad, Context, ConversationRowAad, EditAad, MessageAad, RecordAad};
+pub use aad::{ChunkAad, Context, ConversationRowAad, DraftAad, EditAad, MessageAad, RecordAad};
 pub use commitment::{Commitment, key_commitment, root_commitment, sub_key_commitment, subject_commitment};
 pub use content_key::ContentKey;
 pub use deferred::DeferredShare;

@@ -10,8 +10,8 @@ use eunoe_chat::gate::masking::Masking;
 use eunoe_chat::gate::permit::{self, Involvement, Rules};
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::inventory::Value;
-use eunoe_chat::messaging::ConversationView;
 use eunoe_chat::messaging::desk_state::{merged, stored_details};
+use eunoe_chat::messaging::{ConversationView, Notice, ReadNotice};
 use eunoe_chat::records::{Opened, retry_conflicts, unchanged};
 use eunoe_chat::storage::cache::{CachedConversation, conversation_not_found};
 use eunoe_chat::storage::journal::Entry;
@@ -383,6 +383,13 @@ impl DeskService {
             &ReadMarker { seq },
         )?;
         self.apply_action(&cached.id, DeskAction::Write(vec![write]))
-            .await
+            .await?;
+        let notice = Notice::ReadMarker(ReadNotice {
+            participant: number,
+            seq: Seq(seq),
+        });
+        self.chat
+            .relay(&cached.id, notice)
+            .map_err(ApiError::after_the_effect)
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_chat::ledger::buffer::Ledger;
-use eunoe_chat::messaging::{Hub, TypingNotice};
+use eunoe_chat::messaging::{Hub, Notice, TypingNotice};
 use eunoe_cluster::api_error::ApiError;
 use eunoe_cluster::backup::parts;
 use eunoe_cluster::backup::setup::BackupHandle;
@@ -31,8 +31,8 @@ use eunoe_proto::peer::{
     AwaitAppliedRequest, AwaitAppliedResponse, ConfirmDepartureRequest, ConfirmDepartureResponse,
     CosignRequest, CosignResponse, DescribeReplicasResponse, FindCandidatesRequest, FindCandidatesResponse,
     FlushLedgerRequest, FlushLedgerResponse, FollowRequest, FollowResponse, MeasureUsageRequest,
-    MeasureUsageResponse, QueryRequest, QueryResponse, ReportRollbackRequest, ReportRollbackResponse,
-    UploadPartRequest, UploadPartResponse,
+    MeasureUsageResponse, QueryRequest, QueryResponse, RelayNoticeRequest, RelayNoticeResponse,
+    ReportRollbackRequest, ReportRollbackResponse, UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::{GroupHandle, ProposeError, Turn};
 use eunoe_types::{BootId, ConversationId, Fault, GroupId, NodeId};
@@ -184,6 +184,12 @@ impl PlainHandler for Handler {
         let quarantined = quarantine::receive(&self.shared, &self.rollbacks, from, request).await?;
         Some(ReportRollbackResponse { quarantined })
     }
+
+    async fn relay_notice(&self, _: NodeId, request: RelayNoticeRequest) -> Option<RelayNoticeResponse> {
+        let (conversation, notice) = Notice::decode(request)?;
+        self.hub.notify(&conversation, &notice);
+        Some(RelayNoticeResponse {})
+    }
 }
 
 #[async_trait::async_trait]
@@ -256,8 +262,8 @@ impl PeerHandler for Handler {
     }
 
     async fn relay_typing(&self, conversation: ConversationId, participant: u32, active: bool) {
-        self.hub
-            .typing(&conversation, TypingNotice { participant, active });
+        let notice = Notice::Typing(TypingNotice { participant, active });
+        self.hub.notify(&conversation, &notice);
     }
 
     async fn drain(&self) -> Vec<GroupId> {

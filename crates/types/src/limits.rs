@@ -2,6 +2,8 @@
 
 /// Maximum total bytes of the parts of one message.
 pub const MESSAGE_BYTES_MAX: usize = 256 * 1024;
+/// Maximum size of a draft's text.
+pub const DRAFT_BYTES_MAX: usize = 32 * 1024;
 /// Maximum parts per message.
 pub const PARTS_MAX: usize = 16;
 /// Maximum owners in one part's `about`, in addition to the owner that the conversation's profile assigns.

@@ -9,7 +9,7 @@ use eunoe_cluster::telemetry::metrics;
 use eunoe_core::data::{
     ConversationRow, KeySetRow, MessageRow, Parent, ParticipantKind, ParticipantRow, RevisionState,
 };
-use eunoe_crypto::{ContentKey, EditAad, MessageAad, Opener, SecretBytes, open};
+use eunoe_crypto::{ContentKey, DraftAad, EditAad, MessageAad, Opener, SecretBytes, open};
 use eunoe_types::{ConversationId, Day, Fault, Kid, MessageId, Realm, Seq, TimeMs};
 
 use super::Cipher;
@@ -183,7 +183,7 @@ impl Cipher {
                 && !author.withheld;
             let (parts, withheld) = match is_erased_visitor {
                 true => (Vec::new(), false),
-                false => decrypt_parts(&mut opener, realm, id, row, &decryptors, &page.withheld)?,
+                false => decrypt_parts(&mut opener, realm, id, row, &decryptors, page)?,
             };
             Ok(MessageView {
                 id: row.id,
@@ -329,13 +329,13 @@ fn decrypt_parts(
     id: &ConversationId,
     row: &MessageRow,
     decryptors: &BTreeMap<u32, SectionDecryptor>,
-    withheld: &[SectionKind],
+    page: &EncryptedPage,
 ) -> Result<(Vec<PartView>, bool), Fault> {
     let mut parts: Vec<Option<PartView>> = Vec::with_capacity(row.sections.len());
     let mut some_erased = false;
     let mut some_withheld = false;
     for (number, section) in (0u8..).zip(&row.sections) {
-        if withheld.contains(&SectionKind::of(row, section)) {
+        if page.withheld.contains(&SectionKind::of(row, section)) {
             some_withheld = true;
             continue;
         }
@@ -359,9 +359,10 @@ fn decrypt_parts(
             some_erased = true;
             continue;
         };
-        let content = match row.revision_state.edits() {
-            0 => opener.open(key, &aad, &section.envelope),
-            number => opener.open(key, &EditAad { message: aad, number }, &section.envelope),
+        let content = match (page.draft, row.revision_state.edits()) {
+            (Some(number), _) => opener.open(key, &DraftAad { message: aad, number }, &section.envelope),
+            (None, 0) => opener.open(key, &aad, &section.envelope),
+            (None, number) => opener.open(key, &EditAad { message: aad, number }, &section.envelope),
         };
         let content = content.map_err(decryption_fault)?;
         content::decode_section(content, |at, part| {

@@ -2,7 +2,7 @@
 //! (docs/dpo/policy.md#masking). It is pure.
 
 use super::json_numbers;
-use super::numbers::mask;
+use super::numbers::{mask, mask_unfinished};
 use super::permit::Rules;
 use crate::inventory::{Duty, Mask, Value};
 use crate::storage::content::{PartContent, PartInput};
@@ -30,6 +30,15 @@ impl Masking {
     pub(crate) fn parts(self, parts: &mut [PartInput]) -> u32 {
         let parts = parts.iter_mut().filter(|_| self.0);
         parts.map(|part| mask_content(&mut part.content)).sum()
+    }
+
+    /// Masks the text of a draft, and holds back an end that may become a number.
+    pub(crate) fn draft(self, parts: &mut [PartInput]) {
+        for part in parts.iter_mut().filter(|_| self.0) {
+            if let PartContent::Text(text) = &mut part.content {
+                mask_unfinished(text);
+            }
+        }
     }
 }
 

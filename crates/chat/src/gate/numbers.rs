@@ -25,6 +25,29 @@ pub(super) fn mask(text: &mut String) -> u32 {
     u32::try_from(numbers.len()).unwrap_or(u32::MAX)
 }
 
+/// Like [`mask`], for a text that may continue. It also removes an end that may still become a number, because half
+/// a number cannot be recognised.
+pub(super) fn mask_unfinished(text: &mut String) {
+    let undecided = Words::of(text).undecided();
+    // Before the cut, which may fall inside a whole number.
+    mask(text);
+    text.truncate(undecided);
+}
+
+const SEPARATORS: [(&str, Separator); 11] = [
+    (" ", Separator::Space),
+    ("  ", Separator::Space),
+    ("\u{a0}", Separator::Space),
+    ("\u{2009}", Separator::Space),
+    ("\u{202f}", Separator::Space),
+    ("-", Separator::Dash),
+    (" - ", Separator::Dash),
+    ("\u{2010}", Separator::Dash),
+    ("\u{2011}", Separator::Dash),
+    ("\u{2013}", Separator::Dash),
+    (".", Separator::Dot),
+];
+
 /// What joins two groups of a number.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Separator {
@@ -71,12 +94,43 @@ impl<'a> Words<'a> {
     }
 
     fn separator(&self, at: usize) -> Option<Separator> {
-        match self.gap(at) {
-            " " | "  " | "\u{a0}" | "\u{2009}" | "\u{202f}" => Some(Separator::Space),
-            "-" | " - " | "\u{2010}" | "\u{2011}" | "\u{2013}" => Some(Separator::Dash),
-            "." => Some(Separator::Dot),
-            _ => None,
+        let gap = self.gap(at);
+        let found = SEPARATORS.iter().find(|(text, _)| *text == gap);
+        found.map(|(_, separator)| *separator)
+    }
+
+    /// Returns the position of the first word from which more text could complete a number, or else the text's end.
+    fn undecided(&self) -> usize {
+        let mut start = self.text.len();
+        let after_words = &self.text[self.spans.last().map_or(0, |span| span.end)..];
+        if !SEPARATORS.iter().any(|(text, _)| text.starts_with(after_words)) {
+            return start;
         }
+        let mut characters = 0;
+        let mut are_digits = true;
+        for at in (0..self.spans.len()).rev() {
+            characters += self.word(at).len();
+            if characters > *IBAN_CHARACTERS.end() {
+                break;
+            }
+            are_digits &= is_digits(self.word(at));
+            if (are_digits && characters <= *CARD_DIGITS.end()) || self.starts_like_iban(at) {
+                start = self.spans[at].start;
+            }
+            if self.separator(at).is_none() {
+                break;
+            }
+        }
+        start
+    }
+
+    /// Whether this word starts with two letters, and a digit follows them.
+    fn starts_like_iban(&self, first: usize) -> bool {
+        let [a, b, rest @ ..] = self.word(first).as_bytes() else {
+            return false;
+        };
+        let after_country = rest.first().or(self.word(first + 1).as_bytes().first());
+        a.is_ascii_alphabetic() && b.is_ascii_alphabetic() && after_country.is_some_and(u8::is_ascii_digit)
     }
 
     /// Returns the positions of all numbers in the text. Overlapping ones count as one.
@@ -100,11 +154,7 @@ impl<'a> Words<'a> {
 
     /// Returns the last word of the IBAN that starts with this word. Its country fixes its length.
     fn iban_from(&self, first: usize) -> Option<usize> {
-        let [a, b, rest @ ..] = self.word(first).as_bytes() else {
-            return None;
-        };
-        let after_country = rest.first().or(self.word(first + 1).as_bytes().first())?;
-        if !(a.is_ascii_alphabetic() && b.is_ascii_alphabetic() && after_country.is_ascii_digit()) {
+        if !self.starts_like_iban(first) {
             return None;
         }
         let mut compact = Zeroizing::new(String::with_capacity(*IBAN_CHARACTERS.end()));
@@ -264,6 +314,56 @@ mod tests {
             }
         }
         assert_eq!(masked("4111 1111 1111 1111 123").0, "**** **** **** 1111 123");
+    }
+
+    fn unfinished(text: &str) -> String {
+        let mut text = text.to_owned();
+        mask_unfinished(&mut text);
+        text
+    }
+
+    #[test]
+    fn no_prefix_of_a_text_shows_a_digit_that_the_whole_text_masks() {
+        let numbers = [
+            "4111 1111 1111 1111",
+            "4111111111111111",
+            "3782 822463 10005",
+            "6200 0000 0000 0000 000",
+            "DE89 3704 0044 0532 0130 00",
+            "GB82 WEST 1234 5698 7654 32",
+            "MT84 MALT 0110 0001 2345 MTLC AST0 01S",
+            "de 89 3704 0044 0532 0130 00",
+        ];
+        let surroundings = ["", "ü ", " 12 ", " 12/28 ", " 1234 5678 ", " is 20 ", ". "];
+        for (number, (separator, _)) in numbers.iter().flat_map(|it| SEPARATORS.map(|each| (it, each))) {
+            for around in surroundings {
+                let text = format!("{around}{}{around}", number.replace(' ', separator));
+                let (whole, count) = masked(&text);
+                assert_eq!(count, 1, "{text}");
+                for (end, _) in text.char_indices().chain([(text.len(), ' ')]) {
+                    let shown = unfinished(&text[..end]);
+                    let mut pairs = shown.bytes().zip(whole.bytes());
+                    let leaks = pairs.any(|(shown, stored)| stored == b'*' && shown.is_ascii_digit());
+                    assert!(!leaks, "{text} shows {shown}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn an_unfinished_text_loses_only_an_end_that_may_become_a_number() {
+        for (text, expected) in [
+            ("Let me look it up", "Let me look it up"),
+            ("Room 12", "Room "),
+            ("Room 12, floor", "Room 12, floor"),
+            ("Room 12 above", "Room 12 above"),
+            ("Card 4111 1111 1111 1111 -", "Card "),
+            ("Card 4111 1111 1111 1111, then", "Card **** **** **** 1111, then"),
+            ("Use GB82 WE", "Use "),
+            ("", ""),
+        ] {
+            assert_eq!(unfinished(text), expected);
+        }
     }
 
     #[test]

@@ -31,7 +31,11 @@ impl Permitted<EncryptedView> {
 
 impl PolicyGate {
     /// Permits a page, without the sections and authors that must not be served.
-    pub fn permit_page(&self, read: &PermittedRead, page: Page) -> ApiResult<Permitted<EncryptedPage>> {
+    pub fn permit_page(
+        &self,
+        read: &PermittedRead,
+        page: impl Into<EncryptedPage>,
+    ) -> ApiResult<Permitted<EncryptedPage>> {
         self.withhold(read.conversation(), read.read_for(), page.into())
     }
 

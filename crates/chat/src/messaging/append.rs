@@ -11,7 +11,7 @@ use eunoe_core::data::{
     self, Append, AppendOptions, Appended, AttachmentLink, ChildKind, NewParticipant, Operation, Parent,
     ParticipantKind, ParticipantRef, Predecessor, Profile,
 };
-use eunoe_crypto::MessageAad;
+use eunoe_crypto::{DraftAad, MessageAad};
 use eunoe_keyring::{Conversation, Tenant};
 use eunoe_raft::MessageStage;
 use eunoe_types::{Bucket, ConversationId, Incarnation, Kid, MessageId, Seq, TenantId, TimeMs};
@@ -80,21 +80,29 @@ pub struct Ack {
     pub annotator_joined: bool,
 }
 
+/// What becomes of an encrypted message.
+#[derive(Clone, Copy)]
+pub(crate) enum Form {
+    Stored,
+    /// It is relayed as the draft with this number.
+    Draft(u64),
+}
+
 /// An encrypted message that is not in the Raft log yet.
 pub(crate) struct EncryptedMessage {
     pub(crate) cached: Arc<CachedConversation>,
     pub(crate) id: MessageId,
-    time: TimeMs,
-    author: Author,
-    purpose: u8,
-    sections: Vec<EncryptedSection>,
+    pub(super) time: TimeMs,
+    pub(super) author: Author,
+    pub(super) purpose: u8,
+    pub(super) sections: Vec<EncryptedSection>,
     attachments: Vec<AttachmentLink>,
     pub(super) options: AppendOptions,
     annotator_joins: bool,
 }
 
-struct Author {
-    kid: Kid,
+pub(super) struct Author {
+    pub(super) kid: Kid,
     kind: ParticipantKind,
     /// The encrypted reference, unless the author already has a participant number.
     encrypted: Option<Vec<u8>>,
@@ -105,7 +113,7 @@ impl ChatService {
     pub async fn append(&self, tenant: &TenantId, mut message: MessageInput) -> ApiResult<Ack> {
         self.context.quota.take(tenant, 1)?;
         let tenant = self.context.known_tenant(tenant).await?;
-        let encrypted = match self.encrypt_message(&tenant, &mut message).await {
+        let encrypted = match self.encrypt_message(&tenant, &mut message, Form::Stored).await {
             Ok(encrypted) => encrypted,
             Err(error) => return self.ack_if_already_stored(&message, error).await,
         };
@@ -125,6 +133,7 @@ impl ChatService {
         &self,
         tenant: &Tenant,
         message: &mut MessageInput,
+        form: Form,
     ) -> ApiResult<EncryptedMessage> {
         let started = Instant::now();
         let cached = self
@@ -138,7 +147,7 @@ impl ChatService {
             // rejects messages (docs/design/erasure.md, rule R6).
             self.cipher.newest_of_principal(cached.principal).await?;
         }
-        self.apply_rules(tenant, message)?;
+        self.apply_rules(tenant, message, form)?;
         let id = request_id(&keys, message.request_id.as_deref())?;
         self.empty_if_removed(&cached, id, message)?;
         let time = self.content_date(&cached, message.time)?;
@@ -186,13 +195,23 @@ impl ChatService {
         let sections = (0u8..)
             .zip(sections)
             .map(|(number, section)| {
-                self.cipher
-                    .encrypt_section(&common, &section, time.day(), &aad(number))
+                let message = aad(number);
+                match form {
+                    Form::Stored => self
+                        .cipher
+                        .encrypt_section(&common, &section, time.day(), &message),
+                    Form::Draft(number) => {
+                        let aad = DraftAad { message, number };
+                        self.cipher.encrypt_section(&common, &section, time.day(), &aad)
+                    }
+                }
             })
             .collect::<ApiResult<_>>()?;
         let author = self.author(tenant, &cached, &keys, author_kid, &message.author)?;
-        MessageStage::Encrypt.record(started.elapsed());
-        failpoint::reached(Failpoint::AppendEncrypted);
+        if let Form::Stored = form {
+            MessageStage::Encrypt.record(started.elapsed());
+            failpoint::reached(Failpoint::AppendEncrypted);
+        }
         Ok(EncryptedMessage {
             cached,
             id,
@@ -226,13 +245,18 @@ impl ChatService {
         Ok(())
     }
 
-    /// Spells a message's references as they are stored, masks its text, and admits its size.
-    fn apply_rules(&self, tenant: &Tenant, message: &mut MessageInput) -> ApiResult<()> {
+    /// Spells a message's references as they are stored, masks its text, and admits its size if it is stored.
+    fn apply_rules(&self, tenant: &Tenant, message: &mut MessageInput, form: Form) -> ApiResult<()> {
         let rules = self.gate.rules(tenant.key().kid())?;
         self.gate
             .respell(tenant, &rules, "author.subject", &mut message.author.subject)?;
         self.gate.respell_about(tenant, &rules, &mut message.parts)?;
-        message.masked = Masking::of(&rules, [&*message.purpose]).parts(&mut message.parts);
+        let masking = Masking::of(&rules, [&*message.purpose]);
+        if let Form::Draft(_) = form {
+            masking.draft(&mut message.parts);
+            return Ok(());
+        }
+        message.masked = masking.parts(&mut message.parts);
         let growth = Growth::In(message.conversation, PartInput::total_size(&message.parts));
         self.gate.admit(tenant.key().kid(), growth)
     }

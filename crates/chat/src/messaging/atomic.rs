@@ -7,6 +7,7 @@ use eunoe_core::data::{self, Batch, Operation, Rejection, Reply};
 use eunoe_types::{ConversationId, Seq, TenantId, limits};
 
 use super::append::EncryptedMessage;
+use super::append::Form;
 use super::conversations::reply_error;
 use super::{Ack, ChatService, MessageInput};
 
@@ -71,7 +72,10 @@ impl ChatService {
         let tenant = self.context.known_tenant(tenant).await?;
         let mut encrypted = Vec::with_capacity(messages.len());
         for at in 0..messages.len() {
-            match self.encrypt_message(&tenant, &mut messages[at]).await {
+            match self
+                .encrypt_message(&tenant, &mut messages[at], Form::Stored)
+                .await
+            {
                 Ok(message) => encrypted.push(message),
                 Err(error) => return self.acks_if_already_stored(&messages, within(at)(error)).await,
             }

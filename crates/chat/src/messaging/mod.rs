@@ -9,6 +9,7 @@ pub mod conversations;
 pub mod create;
 pub mod dating;
 pub mod desk_state;
+mod draft;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 pub(crate) mod idempotency;
@@ -48,7 +49,8 @@ pub use sequence::Sequencer;
 pub use service::ChatService;
 pub use tail::copy::{Change, Changes};
 pub use tail::feed::{FeedEvent, FeedHandle};
-pub use tail::hub::{Hub, TypingNotice};
+pub use tail::hub::Hub;
+pub use tail::notice::{Notice, ReadNotice, TypingNotice, WantedNotices};
 pub use tail::subscription::{TailEvent, TailRequest, TailStart};
 pub(crate) use tail::{presence, screen};
 pub use threads::PageView;

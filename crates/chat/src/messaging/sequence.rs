@@ -13,6 +13,7 @@ use futures::future::{BoxFuture, FutureExt};
 use tokio::sync::SetOnce;
 
 use super::append::EncryptedMessage;
+use super::append::Form;
 use super::{Ack, ChatService, MessageInput};
 use crate::storage::rejection::{predecessor_refused, rejection_error};
 
@@ -155,7 +156,11 @@ impl Sequencer {
         }
         self.chat.context.quota.take(&self.tenant, 1)?;
         let tenant = self.chat.context.known_tenant(&self.tenant).await?;
-        let encrypted = match self.chat.encrypt_message(&tenant, &mut message).await {
+        let encrypted = match self
+            .chat
+            .encrypt_message(&tenant, &mut message, Form::Stored)
+            .await
+        {
             Ok(encrypted) => encrypted,
             Err(error) => {
                 let stored = self.chat.ack_if_already_stored(&message, error).await?;

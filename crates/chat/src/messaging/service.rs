@@ -7,11 +7,12 @@ use std::time::Duration;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::groups::Submitted;
 use eunoe_types::{ConversationId, Seq};
-use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
+use super::draft::DraftRates;
 use super::own_writes::allowance::Allowances;
 use super::tail::hub::Hub;
+use super::tail::relay::Relays;
 use super::tokens::Position;
 use crate::call::CallContext;
 use crate::call::permits::CallLimiter;
@@ -23,8 +24,6 @@ use crate::storage::cache::{CachedConversation, ConversationCache};
 
 /// How long an operation waits for queue capacity before its call is rejected.
 pub(super) const CAPACITY_TIMEOUT: Duration = Duration::from_secs(5);
-/// Maximum typing notices in flight to other nodes.
-pub(crate) const RELAYS_MAX: usize = 256;
 
 /// The calls on conversations, messages, attachments and tails.
 pub struct ChatService {
@@ -44,8 +43,8 @@ pub struct ChatService {
     pub(crate) marks_positions: AtomicBool,
     /// What people with tokens may still write.
     pub(crate) allowances: Allowances,
-    /// Permits for typing notices in flight to other nodes.
-    pub(crate) relays: Arc<Semaphore>,
+    pub(crate) draft_rates: DraftRates,
+    pub(crate) relays: Relays,
 }
 
 impl ChatService {

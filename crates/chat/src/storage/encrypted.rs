@@ -28,6 +28,8 @@ pub struct EncryptedPage {
     pub(crate) withheld: Vec<SectionKind>,
     /// The participants whose references must not be served.
     pub(crate) concealed: Vec<u32>,
+    /// If its one message is a draft, the number of that.
+    pub(crate) draft: Option<u64>,
 }
 
 impl From<Page> for EncryptedPage {
@@ -36,6 +38,7 @@ impl From<Page> for EncryptedPage {
             rows,
             withheld: Vec::new(),
             concealed: Vec::new(),
+            draft: None,
         }
     }
 }

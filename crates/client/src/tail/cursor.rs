@@ -107,6 +107,8 @@ impl Cursor {
             Some(Event::Typing(notice)) => Some(TailEvent::Typing(notice)),
             Some(Event::Erased(_)) => Some(TailEvent::Erased),
             Some(Event::Withheld(_)) => Some(TailEvent::Withheld),
+            // The request does not ask for these.
+            Some(Event::Draft(_) | Event::ReadMarker(_)) => None,
             // A resumed stream starts with this, unless it reports an erasure.
             Some(Event::Heartbeat(_)) | None => is_renumbered.then_some(TailEvent::Withheld),
         };

@@ -5,7 +5,7 @@ use eunoe_core::control::{self, NodeRow, NodeState};
 use eunoe_types::{Fault, NodeId};
 
 /// Returns the nodes that may receive a root.
-pub(crate) fn root_recipients(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
+pub fn root_recipients(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
     let recovery = control::recovery_holders(view)?;
     let given = recipients_in(view)?.map(|node| node.id);
     Ok(given.filter(|id| !recovery.contains(id)).collect())

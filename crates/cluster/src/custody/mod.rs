@@ -1,7 +1,7 @@
 //! Custody of keys: key lookup and creation, unsealing, leases, vault shares and attestations.
 
 pub mod custodian;
-pub(crate) mod eligible;
+pub mod eligible;
 pub mod install;
 pub mod key_registration;
 pub mod keys;

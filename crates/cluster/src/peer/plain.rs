@@ -36,6 +36,10 @@ macro_rules! plain_peer_calls {
             /// Checks the report of a rolled-back node, and returns whether that node is quarantined.
             report_rollback(ReportRollbackRequest) -> ReportRollbackResponse,
                 else "the report cannot be checked yet";
+
+            /// Passes an encrypted draft or a read marker to the node's tails, and waits for none of them.
+            relay_notice(RelayNoticeRequest) -> RelayNoticeResponse,
+                else "the notice is malformed";
         }
     };
 }

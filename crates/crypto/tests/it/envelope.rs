@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use crate::common::*;
 use eunoe_crypto::{
-    ChunkAad, ContentKey, ConversationRowAad, ENVELOPE_OVERHEAD, EditAad, KeyKind, MessageAad, OpenError,
-    Opener, SealError, open, seal, seal_into,
+    ChunkAad, ContentKey, ConversationRowAad, DraftAad, ENVELOPE_OVERHEAD, EditAad, KeyKind, MessageAad,
+    OpenError, Opener, SealError, open, seal, seal_into,
 };
 use eunoe_types::{AttachmentId, ConversationId, Day, MessageId, Realm};
 use proptest::prelude::*;
@@ -129,6 +129,18 @@ fn e17_a_moved_envelope_is_refused() {
         open(&content_key(), &row(), &envelope).expect_err("moved"),
         OpenError::WrongKey
     );
+}
+
+#[test]
+fn a_draft_opens_neither_as_its_message_nor_as_another_draft() {
+    let message = message_aad();
+    let draft = |number| DraftAad { message, number };
+    let envelope = seal(&content_key(), &draft(1), b"Hel", &mut Seeded::new(1)).expect("seals");
+    let opened = open(&content_key(), &draft(1), &envelope).expect("opens");
+    assert_eq!(opened.expose(), b"Hel");
+    assert!(open(&content_key(), &draft(2), &envelope).is_err());
+    assert!(open(&content_key(), &message, &envelope).is_err());
+    assert!(open(&content_key(), &EditAad { message, number: 1 }, &envelope).is_err());
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use eunoe_chat::call::random_id;
-use eunoe_chat::messaging::{ChatService, ConversationName, NewConversation, Reader, TailRequest};
+use eunoe_chat::messaging::{ChatService, ConversationName, NewConversation, Reader};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::health::Faults;
 use eunoe_proto::chat as proto;
@@ -354,11 +354,8 @@ impl Chat {
     ) -> ApiResult<ResponseStream<proto::TailConversationResponse>> {
         let reader = auth::reading(&caller)?;
         let tenant = auth::tenant(&caller, &request.tenant)?;
-        let TailRequest { name, purpose, start } = tails::request(request)?;
-        let events = self
-            .service
-            .tail(&tenant, &reader, &name, &purpose, start)
-            .await?;
+        let request = tails::request(request)?;
+        let events = self.service.tail(&tenant, &reader, request).await?;
         let faults = self.faults.clone();
         Ok(auth::until_expired(caller, events)
             .map(move |item| {
@@ -382,6 +379,24 @@ impl Chat {
             .typing(&tenant, &id, &reader, &person, request.active)
             .await?;
         Ok(proto::TypingResponse {})
+    }
+
+    async fn draft(
+        &self,
+        caller: ClientIdentity,
+        request: proto::SendDraftRequest,
+    ) -> ApiResult<proto::SendDraftResponse> {
+        let tenant = auth::tenant(&caller, &request.tenant)?;
+        let message = request
+            .message
+            .ok_or_else(|| ApiError::invalid("message", "must be set"))?;
+        if request.number == 0 {
+            return Err(ApiError::invalid("number", "must be at least 1"));
+        }
+        let message = input::message(message).map_err(|error| error.within("message"))?;
+        let sent = self.service.send_draft(&tenant, message, request.number).await;
+        sent.map_err(|error| error.within("message"))?;
+        Ok(proto::SendDraftResponse {})
     }
 
     async fn append_stream(
@@ -439,5 +454,6 @@ service! {
         tail_conversations([TailConversationsRequest]) -> [TailConversationsResponse] as TailConversationsStream
             = feed(caller, body);
         typing(TypingRequest) -> TypingResponse = relay_typing(caller, body);
+        send_draft(SendDraftRequest) -> SendDraftResponse = draft(caller, body);
     }
 }

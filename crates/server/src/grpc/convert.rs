@@ -136,6 +136,22 @@ fn redaction(reason: RedactionReason, time: TimeMs) -> proto::Redaction {
 }
 
 /// A piece of an attachment.
+pub(super) fn draft(view: MessageView, number: u64) -> proto::Draft {
+    let mut message = message(view);
+    let text = match message.parts.pop().and_then(|part| part.content) {
+        Some(proto::part::Content::Text(text)) => text,
+        Some(_) | None => String::new(),
+    };
+    proto::Draft {
+        message_id: message.id,
+        author: message.author,
+        number,
+        text,
+        private: message.private,
+        parent_message_id: message.parent_message_id,
+    }
+}
+
 pub(super) fn piece(piece: Piece) -> proto::GetAttachmentResponse {
     proto::GetAttachmentResponse {
         size: piece.size,

@@ -85,6 +85,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("TailConversation", READERS, Refusals, Personal),
             ("TailConversations", READERS, Refusals, Personal),
             ("Typing", READERS, Refusals, Other),
+            ("SendDraft", WRITERS, Refusals, Other),
         ],
     ),
     (

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use eunoe_chat::messaging::{
-    Caller, ChatService, FeedEvent, FeedHandle, Position, TailEvent, TailRequest, TailStart,
+    Caller, ChatService, FeedEvent, FeedHandle, Position, TailEvent, TailRequest, TailStart, WantedNotices,
 };
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::health::Faults;
@@ -31,6 +31,10 @@ pub(super) fn request(request: proto::TailConversationRequest) -> ApiResult<Tail
             Some(Start::AfterSeq(seq)) => TailStart::After(Seq(seq)),
             Some(Start::Position(token)) => TailStart::Position(token),
         },
+        wanted: WantedNotices {
+            drafts: request.drafts,
+            read_markers: request.read_markers,
+        },
     })
 }
 
@@ -46,6 +50,11 @@ pub(super) fn event(event: TailEvent, position: Position) -> proto::TailConversa
         TailEvent::Typing(participant, active) => Event::Typing(proto::TypingNotice {
             participant: Some(convert::participant(participant)),
             active,
+        }),
+        TailEvent::Draft(message, number) => Event::Draft(convert::draft(*message, number)),
+        TailEvent::ReadMarker(participant, seq) => Event::ReadMarker(proto::ReadMarker {
+            participant: Some(convert::participant(participant)),
+            seq: seq.0,
         }),
         TailEvent::Erased => Event::Erased(proto::ContentErased {}),
         TailEvent::Withheld => Event::Withheld(proto::ContentWithheld { reinstated: false }),

@@ -1,5 +1,6 @@
 //! Fuzz targets for peer messages.
 
+use eunoe_chat::messaging::Notice;
 use eunoe_proto::peer as proto;
 use eunoe_raft::CallKind;
 use eunoe_types::fuzzing::{Bytes, Reader};
@@ -64,6 +65,9 @@ pub(crate) const MESSAGES: &[Reader] = &[
         read(bytes, |notice: proto::RelayTypingRequest| {
             ConversationId::try_from(&notice.conversation_id[..]).is_ok()
         })
+    }),
+    ("notice", |bytes| {
+        read(bytes, |request| Notice::decode(request).is_some())
     }),
 ];
 

@@ -23,8 +23,8 @@ use eunoe_proto::peer::{
     AwaitAppliedRequest, AwaitAppliedResponse, ConfirmDepartureRequest, ConfirmDepartureResponse,
     CosignRequest, CosignResponse, DescribeReplicasResponse, FindCandidatesRequest, FindCandidatesResponse,
     FlushLedgerRequest, FlushLedgerResponse, FollowRequest, FollowResponse, MeasureUsageRequest,
-    MeasureUsageResponse, QueryRequest, QueryResponse, ReportRollbackRequest, ReportRollbackResponse,
-    UploadPartRequest, UploadPartResponse,
+    MeasureUsageResponse, QueryRequest, QueryResponse, RelayNoticeRequest, RelayNoticeResponse,
+    ReportRollbackRequest, ReportRollbackResponse, UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::{CallKind, Channel, PeerTransport as _, ServeError, Target, TransportError};
 use eunoe_server::peer::{GrpcTransport, PeerClient, PeerLinks, PeerServer};
@@ -225,6 +225,10 @@ impl PlainHandler for Handler {
         _: NodeId,
         _: ConfirmDepartureRequest,
     ) -> Option<ConfirmDepartureResponse> {
+        None
+    }
+
+    async fn relay_notice(&self, _: NodeId, _: RelayNoticeRequest) -> Option<RelayNoticeResponse> {
         None
     }
 

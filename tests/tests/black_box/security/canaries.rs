@@ -8,7 +8,7 @@ use std::path::Path;
 
 use eunoe_client::types::{
     AttachmentHeader, CreateConversationRequest, Data, EditMessageRequest, MessageInput, Part, Participant,
-    ParticipantKind, RedactMessageRequest, RedactionReason, edit_message_request, part,
+    ParticipantKind, RedactMessageRequest, RedactionReason, SendDraftRequest, edit_message_request, part,
     redact_message_request,
 };
 use eunoe_client::{Client, ClientError, ErrorCode, StreamOptions, TailStart, input};
@@ -165,6 +165,15 @@ async fn write_in_every_way(
     }
     stream.finish().await;
     client.typing(conversation, other.clone(), true).await.unwrap();
+    let bot = input::participant(ParticipantKind::Bot, canaries.canary("bot"));
+    let mut unfinished = canaries.message(conversation, &bot);
+    unfinished.parts.truncate(1);
+    let draft = SendDraftRequest {
+        message: Some(unfinished),
+        number: 1,
+        ..Default::default()
+    };
+    client.send_draft(draft).await.unwrap();
     change_in_every_way(client, canaries, conversation, visitor).await;
     let mut found = client.list_conversations(&other.subject, PURPOSE, 10);
     assert_eq!(found.next_page().await.unwrap().unwrap().conversations.len(), 1);

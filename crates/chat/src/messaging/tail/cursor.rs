@@ -6,18 +6,18 @@ use std::sync::Arc;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::groups::Following;
 use eunoe_core::data::{
-    ConversationKeys, ConversationState, DeskOf, KeysAfter, MessageRow, News, NewsAfter, Page,
-    ParticipantRow, ParticipantsOf, ReadLimit, RevisionState, Sight,
+    ConversationKeys, ConversationState, KeysAfter, MessageRow, News, NewsAfter, Page, ReadLimit,
+    RevisionState,
 };
 use eunoe_raft::Moment;
 use eunoe_types::{Kid, NodeId, Seq, TimeMs};
 
 use super::guard::Watched;
-use super::hub::{Listener, TypingNotice};
+use super::hub::Listener;
 use super::live::LiveMessage;
+use super::notified::UnsentNotice;
 use super::subscription::{Subscriber, Subscription, TailEvent};
 use crate::messaging::Position;
-use crate::messaging::sight::admit;
 use crate::storage::cache::conversation_not_found;
 
 /// Limits of what one subscription reads in a round.
@@ -62,7 +62,7 @@ pub(super) enum Unsent {
     Live(Page, Arc<LiveMessage>),
     /// Changed messages with their revision numbers, and the last revision that was scanned.
     Revisions(Page, Vec<u64>, u64),
-    Typing(ParticipantRow, bool),
+    Notice(Box<UnsentNotice>),
     Closed(TimeMs),
     /// An erasure was cancelled.
     Reinstated,
@@ -73,7 +73,8 @@ impl Unsent {
     pub(super) fn bytes(&self) -> usize {
         match self {
             Self::Messages(page, _) | Self::Live(page, _) | Self::Revisions(page, ..) => page_bytes(page),
-            Self::Typing(..) | Self::Closed(_) | Self::Reinstated => FRAME_BYTES,
+            Self::Notice(notice) => notice.bytes(),
+            Self::Closed(_) | Self::Reinstated => FRAME_BYTES,
         }
     }
 
@@ -88,7 +89,7 @@ impl Unsent {
             Self::Messages(page, _) | Self::Revisions(page, ..) if page.messages.is_empty() => {
                 NeededBarrier::None
             }
-            Self::Messages(..) | Self::Revisions(..) | Self::Typing(..) => NeededBarrier::New,
+            Self::Messages(..) | Self::Revisions(..) | Self::Notice(_) => NeededBarrier::New,
             Self::Live(_, live) => NeededBarrier::After(live.logged),
             Self::Closed(_) | Self::Reinstated => NeededBarrier::None,
         }
@@ -113,7 +114,7 @@ pub(super) enum NeededBarrier {
 }
 
 impl Cursor {
-    fn watched(&self) -> &Watched {
+    pub(super) fn watched(&self) -> &Watched {
         &self.subscription.watched
     }
 
@@ -202,23 +203,6 @@ impl Cursor {
         Ok(unsent)
     }
 
-    /// Reads the participant of a typing notice. If the group does not show them yet, the notice is dropped.
-    pub(super) async fn read_typing(
-        &self,
-        subscriber: &Subscriber,
-        notice: TypingNotice,
-    ) -> ApiResult<Option<Unsent>> {
-        let id = self.watched().conversation().id;
-        let viewer = self.watched().read.viewer();
-        let query = (DeskOf(id), ParticipantsOf(id), self.watched().keys_query());
-        let (desk, participants, keys) = subscriber.chat.context.groups.of(&id).ask(query).await?;
-        self.listener.learn(&keys);
-        self.watched().note_visitor();
-        admit(&Sight { desk, viewer })?;
-        let row = participants.into_iter().nth(notice.participant as usize);
-        Ok(row.map(|row| Unsent::Typing(row, notice.active)))
-    }
-
     /// Decrypts rows, advances over them and passes their events to `emit`.
     pub(super) async fn decrypt(
         &mut self,
@@ -258,12 +242,9 @@ impl Cursor {
                 self.revision = last;
                 self.subscription.signal.wake();
             }
-            Unsent::Typing(row, active) => {
-                let chat = &subscriber.chat;
-                let read = &self.watched().read;
-                if let Some(row) = chat.gate.permit_reference(read, row)? {
-                    let participant = chat.cipher.decrypt_participant(&read.conversation().id, &row)?;
-                    emit(TailEvent::Typing(participant, active), self.position(subscriber)?);
+            Unsent::Notice(notice) => {
+                if let Some(event) = Box::pin(self.decrypt_notice(subscriber, *notice)).await? {
+                    emit(event, self.position(subscriber)?);
                 }
             }
             Unsent::Reinstated => emit(TailEvent::Reinstated, self.position(subscriber)?),
@@ -289,7 +270,7 @@ pub(super) fn news_bytes((news, _): &(News, ConversationKeys)) -> usize {
     }
 }
 
-fn page_bytes(page: &Page) -> usize {
+pub(super) fn page_bytes(page: &Page) -> usize {
     page.messages.iter().map(|(_, row)| row_bytes(row)).sum()
 }
 

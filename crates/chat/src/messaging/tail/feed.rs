@@ -15,12 +15,12 @@ use tokio::time::{Instant, sleep_until};
 
 use super::cursor::{Cursor, FRAME_BYTES, NeededBarrier, Step, Unsent};
 use super::inbox::Due;
+use super::notice::Notice;
 use super::outbox::{Outbox, outbox};
 use super::reads::{Answer, Reads};
-use super::subscription::{Opened, Subscriber, Subscription, TailEvent, TailRequest, TailStart, Verdict};
+use super::subscription::{Opened, Subscriber, Subscription, TailEvent, TailRequest, Verdict};
 use crate::call::caller::Caller;
 use crate::messaging::{ChatService, Position};
-use crate::storage::naming::ConversationName;
 
 /// A round takes no further subscription once it has read this many bytes, or this many subscriptions.
 const ROUND_BYTES: usize = 256 * 1024;
@@ -112,17 +112,10 @@ impl ChatService {
         self: &Arc<Self>,
         tenant: &TenantId,
         caller: &Caller,
-        name: &ConversationName,
-        purpose: &str,
-        start: TailStart,
+        request: TailRequest,
     ) -> ApiResult<BoxStream<'static, TailItem>> {
         let mut feed = Feed::new(self, tenant, caller, None)?;
-        let name = name.clone();
-        let purpose = purpose.to_owned();
-        let opened = feed
-            .subscriber
-            .open(0, TailRequest { name, purpose, start })
-            .await?;
+        let opened = feed.subscriber.open(0, request).await?;
         feed.add(0, opened);
         let items = feed.spawn().flat_map(|batch| {
             let (queued, error) = match batch {
@@ -299,7 +292,15 @@ impl Feed {
     /// Queues the events of the subscriptions that are due, and returns their size in bytes.
     async fn round(&mut self) -> ApiResult<usize> {
         self.subscriber.chat.hub.await_screen().await;
-        let (unsent, bytes) = self.read_due().await?;
+        let (mut unsent, mut bytes) = self.read_due().await?;
+        // After the messages, so that a draft finds its finished message stored.
+        let notices = self.subscriber.inbox.take_notices();
+        if !notices.is_empty() {
+            for (id, notice) in Box::pin(self.read_notices(notices)).await {
+                bytes += notice.bytes();
+                unsent.push((id, notice));
+            }
+        }
         // After the reads and before any decryption, so that all current fences apply.
         let keys = &self.subscriber.chat.context.keys;
         match unsent.iter().map(|(_, rows)| rows.barrier()).max() {
@@ -356,13 +357,6 @@ impl Feed {
                 Due::Check => continue,
                 Due::Read => cursor.read(),
                 Due::Live(message) => cursor.follow(message),
-                Due::Typing(notice) => match Box::pin(cursor.read_typing(&self.subscriber, notice)).await {
-                    Ok(rows) => rows.map_or(Step::Nothing, Step::Send),
-                    Err(error) => {
-                        self.fail(id, error);
-                        continue;
-                    }
-                },
             };
             match step {
                 Step::Nothing => {}
@@ -387,6 +381,23 @@ impl Feed {
             }
         }
         Ok((unsent, bytes))
+    }
+
+    /// Reads what notices refer to. Concurrently, so that they share their barriers.
+    async fn read_notices(&mut self, notices: Vec<(u64, Notice)>) -> Vec<(u64, Unsent)> {
+        let subscriber = &self.subscriber;
+        let reads = notices.into_iter().filter_map(|(id, notice)| {
+            let cursor = self.cursors.get(&id)?;
+            Some(async move { (id, cursor.read_notice(subscriber, notice).await) })
+        });
+        let mut unsent = Vec::new();
+        for (id, read) in join_all(reads).await {
+            match read {
+                Ok(notice) => unsent.extend(notice.map(|it| (id, Unsent::Notice(Box::new(it))))),
+                Err(error) => self.fail(id, error),
+            }
+        }
+        unsent
     }
 
     fn take_answer(&mut self, id: u64, answer: Answer) -> Option<Unsent> {

@@ -9,7 +9,7 @@ use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::Groups;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, FencedKey, KeyState, KeyStateRow};
-use eunoe_core::data::{ConversationKeys, KeysAfter, Page};
+use eunoe_core::data::{ConversationKeys, KeysAfter};
 use eunoe_raft::GroupHandle;
 use eunoe_types::{ErrorCode, Fault, Kid, Retry, TenantId};
 use futures::stream::{BoxStream, Stream, StreamExt as _};
@@ -26,6 +26,7 @@ use crate::gate::permitted_read::PermittedRead;
 use crate::gate::rule_cache::RuleCache;
 use crate::messaging::ChatService;
 use crate::storage::cache::CachedConversation;
+use crate::storage::encrypted::EncryptedPage;
 use crate::storage::reach::{Reach, Waiting};
 
 /// Delay after which the caller should resume an ended stream.
@@ -340,11 +341,12 @@ impl Watched {
     /// Decrypts what the policy permits of a page. Pass the control barrier first.
     pub(super) async fn decrypt(
         &self,
-        page: Page,
+        page: impl Into<EncryptedPage>,
         live: Option<&LiveMessage>,
         tenant: &TenantId,
         caller: &Caller,
     ) -> ApiResult<Vec<MessageView>> {
+        let page = page.into();
         let visit = self
             .chat
             .ledger
@@ -361,6 +363,8 @@ impl Watched {
         let id = &self.conversation().id;
         let messages = match live {
             Some(live) => live.decryption.decrypt(&self.chat.cipher, id, &page)?,
+            // A damaged draft says nothing about this node's state, so it must not stop the node.
+            None if page.draft.is_some() => self.chat.cipher.decrypt_page(id, &page).unwrap_or_default(),
             None => self.chat.cipher.decrypt_page(id, &page)?,
         };
         // A visitor who is linked to the reader may have joined since the start, and then the reader sees no notes.

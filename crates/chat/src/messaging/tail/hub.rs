@@ -15,18 +15,10 @@ use super::guard::Checked;
 use super::inbox::Signal;
 use super::known_keys::KnownKeys;
 use super::live::LiveMessage;
+use super::notice::Notice;
 
 /// The longest that a feed waits for the screen.
 const SCREEN_WAIT_MAX: Duration = Duration::from_millis(5);
-
-/// A typing notice. It carries a participant's number, never a name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TypingNotice {
-    /// Number of the participant.
-    pub participant: u32,
-    /// Whether the participant is typing or has stopped.
-    pub active: bool,
-}
 
 #[derive(Default)]
 struct Listeners {
@@ -157,9 +149,9 @@ impl Hub {
         shards.map(|shard| map.group_of(shard)).collect()
     }
 
-    /// Passes a typing notice to the subscriptions of a conversation.
-    pub fn typing(&self, id: &ConversationId, notice: TypingNotice) {
-        self.lock().of(*id).for_each(|signal| signal.typing(notice));
+    /// Passes a notice to the subscriptions of a conversation.
+    pub fn notify(&self, id: &ConversationId, notice: &Notice) {
+        self.lock().of(*id).for_each(|signal| signal.notify(notice));
     }
 
     /// The number of times that keys were fenced, changed or dropped, or that rules changed.
@@ -265,6 +257,7 @@ mod tests {
     use eunoe_core::data::ParticipantKind;
 
     use super::super::inbox::{Due, Inbox};
+    use super::super::notice::TypingNotice;
     use super::*;
 
     const ONE: ConversationId = ConversationId([1; 16]);
@@ -281,12 +274,12 @@ mod tests {
         assert_eq!(inbox.take(8), []);
         hub.applied(&[Effect::ConversationChanged(ONE)], Moment::now());
         assert_eq!(inbox.take(8), [(7, Due::Read)]);
-        let notice = TypingNotice {
+        let notice = Notice::Typing(TypingNotice {
             participant: 3,
             active: true,
-        };
-        hub.typing(&ONE, notice);
-        assert_eq!(inbox.take(8), [(7, Due::Typing(notice))]);
+        });
+        hub.notify(&ONE, &notice);
+        assert_eq!(inbox.take_notices(), [(7, notice)]);
         drop(listener);
         assert!(!hub.has_listeners() && hub.lock().tenants.is_empty());
     }
@@ -313,11 +306,11 @@ mod tests {
         let listener = hub.listen(ONE, ACME, Arc::clone(&signal));
         let participant = 3;
         let active = true;
-        hub.typing(&ONE, TypingNotice { participant, active });
+        hub.notify(&ONE, &Notice::Typing(TypingNotice { participant, active }));
         assert!(!signal.take_suspicion());
         drop(listener);
         assert!(signal.take_suspicion() && signal.take_suspicion());
-        assert_eq!(inbox.take(8), []);
+        assert_eq!(inbox.take_notices(), []);
     }
 
     #[test]

@@ -1,18 +1,20 @@
 //! The subscriptions of one feed that need attention. An entry is a hint to read the state, or the one message
 //! that such a read would find.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use tokio::sync::Notify;
 
 use super::cursor::row_bytes;
-use super::hub::TypingNotice;
 use super::live::LiveMessage;
+use super::notice::{EncryptedDraft, Notice, WantedNotices};
 
-/// Number of typing notices buffered for a slow feed before it misses some.
-const TYPING_MAX: usize = 256;
+/// Number of typing notices and read markers buffered for a slow feed before it misses some.
+const NOTICES_MAX: usize = 256;
+/// Bytes of drafts buffered for a slow feed before it misses some.
+const DRAFT_BYTES_MAX: usize = 1 << 20;
 /// Checks per round. A new policy makes all subscriptions of a tenant check, which must not delay messages.
 const CHECKS_MAX: usize = 32;
 
@@ -28,7 +30,6 @@ pub(super) enum Due {
     Live(Arc<LiveMessage>),
     /// One of its keys or rules may have changed.
     Check,
-    Typing(TypingNotice),
 }
 
 /// A feed's queue, in which a subscription has at most one read.
@@ -44,7 +45,22 @@ struct Queues {
     live: Vec<(Arc<Signal>, Arc<LiveMessage>)>,
     live_bytes: usize,
     checks: VecDeque<u64>,
-    typing: VecDeque<(Arc<Signal>, TypingNotice)>,
+    notices: VecDeque<(Arc<Signal>, Notice)>,
+    /// The newest draft of each subscription.
+    drafts: BTreeMap<u64, (Arc<Signal>, Arc<EncryptedDraft>)>,
+    draft_bytes: usize,
+}
+
+impl Queues {
+    fn add_draft(&mut self, signal: &Arc<Signal>, draft: &Arc<EncryptedDraft>) {
+        let queued = self.drafts.get(&signal.id).map(|(_, queued)| queued);
+        let bytes = self.draft_bytes + draft.bytes() - queued.map_or(0, |it| it.bytes());
+        if bytes <= DRAFT_BYTES_MAX && !queued.is_some_and(|it| it.supersedes(draft)) {
+            self.draft_bytes = bytes;
+            self.drafts
+                .insert(signal.id, (Arc::clone(signal), Arc::clone(draft)));
+        }
+    }
 }
 
 /// How others reach one subscription.
@@ -53,6 +69,7 @@ pub(super) struct Signal {
     pub(super) id: u64,
     /// Weak, because the inbox holds signals.
     inbox: Weak<Inbox>,
+    wanted: WantedNotices,
     is_queued: AtomicBool,
     /// Whether a fence or a change of rules may concern the conversation.
     is_suspect: AtomicBool,
@@ -65,9 +82,15 @@ impl Inbox {
         self.queues.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    #[cfg(test)]
     pub(super) fn signal(self: &Arc<Self>, id: u64) -> Arc<Signal> {
+        self.signal_for(id, WantedNotices::default())
+    }
+
+    pub(super) fn signal_for(self: &Arc<Self>, id: u64, wanted: WantedNotices) -> Arc<Signal> {
         Arc::new(Signal {
             id,
+            wanted,
             inbox: Arc::downgrade(self),
             is_queued: AtomicBool::new(false),
             is_suspect: AtomicBool::new(false),
@@ -75,7 +98,7 @@ impl Inbox {
         })
     }
 
-    /// Takes all typing notices and live messages, some checks and up to `reads_max` reads, at most one of each
+    /// Takes all live messages, some checks and up to `reads_max` reads, at most one of each
     /// subscription. A later change queues the subscription again.
     pub(super) fn take(&self, reads_max: usize) -> Vec<(u64, Due)> {
         let Queues {
@@ -83,18 +106,10 @@ impl Inbox {
             live,
             live_bytes,
             checks,
-            typing,
+            ..
         } = &mut *self.lock();
-        // The id of an ended subscription may belong to another conversation by now.
-        let typing = typing
-            .drain(..)
-            .filter(|(signal, _)| !signal.is_unlisted.load(Ordering::SeqCst));
-        let mut due = Vec::from_iter(typing.map(|(signal, notice)| (signal.id, Due::Typing(notice))));
-        due.extend(
-            checks
-                .drain(..CHECKS_MAX.min(checks.len()))
-                .map(|id| (id, Due::Check)),
-        );
+        let checks = checks.drain(..CHECKS_MAX.min(checks.len()));
+        let mut due = Vec::from_iter(checks.map(|id| (id, Due::Check)));
         // A queued read may be for a redaction of the message, or for the reader's removal.
         let is_current = |signal: &Signal| {
             !signal.is_queued.load(Ordering::SeqCst) && !signal.is_unlisted.load(Ordering::SeqCst)
@@ -111,6 +126,21 @@ impl Inbox {
         due
     }
 
+    /// Takes all notices.
+    pub(super) fn take_notices(&self) -> Vec<(u64, Notice)> {
+        let queues = &mut *self.lock();
+        queues.draft_bytes = 0;
+        let drafts = std::mem::take(&mut queues.drafts).into_values();
+        let drafts = drafts.map(|(signal, draft)| (signal, Notice::Draft(draft)));
+        // The id of an ended subscription may belong to another conversation by now.
+        let current = queues
+            .notices
+            .drain(..)
+            .chain(drafts)
+            .filter(|(signal, _)| !signal.is_unlisted.load(Ordering::SeqCst));
+        current.map(|(signal, notice)| (signal.id, notice)).collect()
+    }
+
     /// Waits until there is an entry. Cancel-safe.
     pub(super) async fn filled(&self) {
         while self.is_empty() {
@@ -123,7 +153,8 @@ impl Inbox {
         queues.reads.is_empty()
             && queues.live.is_empty()
             && queues.checks.is_empty()
-            && queues.typing.is_empty()
+            && queues.notices.is_empty()
+            && queues.drafts.is_empty()
     }
 }
 
@@ -152,13 +183,20 @@ impl Signal {
         inbox.filled.notify_one();
     }
 
-    pub(super) fn typing(self: &Arc<Self>, notice: TypingNotice) {
-        let Some(inbox) = self.inbox.upgrade() else { return };
+    /// Queues a notice, if the subscription wants that kind.
+    pub(super) fn notify(self: &Arc<Self>, notice: &Notice) {
+        let Some(inbox) = self.inbox.upgrade().filter(|_| self.wanted.includes(notice)) else {
+            return;
+        };
         let mut queues = inbox.lock();
-        if queues.typing.len() == TYPING_MAX {
-            queues.typing.pop_front();
+        if let Notice::Draft(draft) = notice {
+            queues.add_draft(self, draft);
+        } else {
+            if queues.notices.len() == NOTICES_MAX {
+                queues.notices.pop_front();
+            }
+            queues.notices.push_back((Arc::clone(self), notice.clone()));
         }
-        queues.typing.push_back((Arc::clone(self), notice));
         inbox.filled.notify_one();
     }
 
@@ -195,6 +233,9 @@ mod tests {
     use eunoe_types::{MessageId, Seq, TimeMs};
     use tokio::time::Instant;
 
+    use super::super::cursor::FRAME_BYTES;
+    use super::super::notice::TypingNotice;
+    use super::super::notice::tests::draft;
     use super::*;
 
     fn message() -> Arc<LiveMessage> {
@@ -258,13 +299,39 @@ mod tests {
     #[test]
     fn slow_feed_keeps_the_newest_typing_notices() {
         let inbox = Arc::new(Inbox::default());
-        let notice = |participant| TypingNotice {
-            participant,
-            active: true,
-        };
-        (0..300).for_each(|participant| inbox.signal(1).typing(notice(participant)));
-        let kept = inbox.take(8);
-        assert_eq!(kept.len(), TYPING_MAX);
-        assert_eq!(kept.last(), Some(&(1, Due::Typing(notice(299)))));
+        let active = true;
+        let notice = |participant| Notice::Typing(TypingNotice { participant, active });
+        (0..300).for_each(|participant| inbox.signal(1).notify(&notice(participant)));
+        let kept = inbox.take_notices();
+        assert_eq!(kept.len(), NOTICES_MAX);
+        assert_eq!(kept.last(), Some(&(1, notice(299))));
+    }
+
+    const DRAFTS: WantedNotices = WantedNotices {
+        drafts: true,
+        read_markers: false,
+    };
+
+    #[test]
+    fn only_the_newest_draft_waits_for_a_subscription_that_wants_drafts() {
+        let inbox = Arc::new(Inbox::default());
+        for signal in [inbox.signal_for(1, DRAFTS), inbox.signal(2)] {
+            [1, 3, 2]
+                .into_iter()
+                .for_each(|number| signal.notify(&draft(number)));
+        }
+        assert_eq!(inbox.take_notices(), [(1, draft(3))]);
+    }
+
+    #[test]
+    fn slow_feed_buffers_a_limited_size_of_drafts() {
+        let inbox = Arc::new(Inbox::default());
+        for _ in 0..2 {
+            (0..1_000).for_each(|id| inbox.signal_for(id, DRAFTS).notify(&draft(1)));
+            assert_eq!(
+                inbox.take_notices().len(),
+                DRAFT_BYTES_MAX / (4_096 + FRAME_BYTES)
+            );
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! Live subscriptions to conversations, and typing notices.
+//! Live subscriptions to conversations, and the notices that are relayed to them.
 //!
 //! A subscription has no task of its own. The `hub` marks it as due in the `inbox` of its `feed`, whose task
 //! reads all due subscriptions and passes one barrier for them. A subscription that has caught up takes a new
@@ -12,9 +12,12 @@ pub(crate) mod hub;
 mod inbox;
 mod known_keys;
 mod live;
+pub(crate) mod notice;
+mod notified;
 mod outbox;
 pub(crate) mod presence;
 mod reads;
+pub(crate) mod relay;
 pub(crate) mod screen;
 mod shown_keys;
 pub(crate) mod subscription;

@@ -10,6 +10,7 @@ use eunoe_types::{Seq, TenantId, TimeMs};
 use super::cursor::Cursor;
 use super::guard::{Checked, Watched};
 use super::inbox::{Inbox, Signal};
+use super::notice::WantedNotices;
 use crate::call::caller::{Caller, Reader};
 use crate::call::permits::CallPermit;
 use crate::cipher::decrypt::{MessageView, ParticipantView};
@@ -35,6 +36,8 @@ pub struct TailRequest {
     pub purpose: String,
     /// Where to start.
     pub start: TailStart,
+    /// The optional events to send.
+    pub wanted: WantedNotices,
 }
 
 /// An event that a tail sends.
@@ -56,6 +59,10 @@ pub enum TailEvent {
     Reinstated,
     /// A participant is typing or has stopped.
     Typing(ParticipantView, bool),
+    /// A bot's unfinished message, and the draft's number. It is readable, and has no sequence number.
+    Draft(Box<MessageView>, u64),
+    /// A participant has read up to this message.
+    ReadMarker(ParticipantView, Seq),
     /// Nothing has happened yet, or for a while.
     Heartbeat,
 }
@@ -140,7 +147,7 @@ impl Subscriber {
         read.conversation().purpose(&request.purpose)?;
         let conversation = read.conversation().id;
         let viewer = read.viewer();
-        let signal = self.inbox.signal(id);
+        let signal = self.inbox.signal_for(id, request.wanted);
         let listener = chat
             .hub
             .listen(conversation, read.conversation().tenant(), Arc::clone(&signal));

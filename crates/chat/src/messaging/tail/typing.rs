@@ -1,14 +1,11 @@
-//! Typing notices are relayed to the tails on all nodes. They are never stored, and delivery is best effort.
-
-use std::sync::Arc;
+//! Checks who may send a typing notice.
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::control;
 use eunoe_keyring::Tenant;
 use eunoe_types::{ConversationId, TenantId};
 
 use crate::call::caller::Reader;
-use crate::messaging::{ChatService, TypingNotice};
+use crate::messaging::{ChatService, Notice, TypingNotice};
 use crate::storage::cache::conversation_not_found;
 use crate::storage::naming::Person;
 
@@ -41,7 +38,7 @@ impl ChatService {
             // Return exactly the same error as for a conversation that does not exist.
             Reader::Participant(_) | Reader::Visitor(_) => conversation_not_found("conversation_id"),
         })?;
-        self.relay(id, TypingNotice { participant, active })
+        self.relay(id, Notice::Typing(TypingNotice { participant, active }))
     }
 
     /// Returns a person's number in a conversation, unless they were removed.
@@ -53,26 +50,5 @@ impl ChatService {
     ) -> ApiResult<Option<u32>> {
         let found = self.gate.participant(tenant, &person.subject, id).await?;
         Ok(found.filter(|it| !it.is_removed).map(|it| it.number))
-    }
-
-    fn relay(&self, id: &ConversationId, notice: TypingNotice) -> ApiResult<()> {
-        self.hub.typing(id, notice);
-        let here = self.context.groups.control().node_id();
-        let nodes = self.context.groups.control().with_view(control::admitted)??;
-        for node in nodes.into_iter().filter(|node| *node != here) {
-            // Drop the notice if no permit is available: delivery is best effort.
-            let Ok(permit) = Arc::clone(&self.relays).try_acquire_owned() else {
-                break;
-            };
-            let peers = self.context.peers.clone();
-            let id = *id;
-            tokio::spawn(async move {
-                let _best_effort = peers
-                    .relay_typing(node, id, notice.participant, notice.active)
-                    .await;
-                drop(permit);
-            });
-        }
-        Ok(())
     }
 }

@@ -334,6 +334,10 @@ impl ChatService for Chat {
         unused()
     }
 
+    async fn send_draft(&self, _: Request<SendDraftRequest>) -> RpcResult<SendDraftResponse> {
+        unused()
+    }
+
     async fn typing(&self, _: Request<TypingRequest>) -> RpcResult<TypingResponse> {
         unused()
     }

@@ -353,6 +353,10 @@ impl ChatService for Chat {
         Err(Status::unimplemented(""))
     }
 
+    async fn send_draft(&self, _: Request<SendDraftRequest>) -> Result<Response<SendDraftResponse>, Status> {
+        Err(Status::unimplemented(""))
+    }
+
     async fn typing(&self, _: Request<TypingRequest>) -> Result<Response<TypingResponse>, Status> {
         Err(Status::unimplemented(""))
     }

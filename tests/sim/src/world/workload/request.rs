@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use eunoe_chat::call::caller;
 use eunoe_chat::messaging::{
-    Ack, ConversationName, MessageInput, MessagePage, PageRequest, PageStart, TailStart as Start,
+    Ack, ConversationName, MessageInput, MessagePage, PageRequest, PageStart, TailRequest,
+    TailStart as Start, WantedNotices,
 };
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_node::services::Services;
@@ -312,9 +313,15 @@ impl Caller {
             let services = process.services();
             boxed(async move {
                 let services = services.ok_or(Outcome::Refused(Refusal::Unavailable))?;
+                let request = TailRequest {
+                    name,
+                    purpose: names::PURPOSE.to_owned(),
+                    start,
+                    wanted: WantedNotices::default(),
+                };
                 let opened = services
                     .chat
-                    .tail(&tenant, &caller::Caller::PLATFORM, &name, names::PURPOSE, start)
+                    .tail(&tenant, &caller::Caller::PLATFORM, request)
                     .await;
                 opened.map_err(|error| error_outcome(&error))
             })
@@ -376,7 +383,11 @@ impl Caller {
                 self.net.count(Event::ChangeReported);
                 TailEvent::Changed(names::row(&message))
             }
-            NodeTailEvent::Typing(..) | NodeTailEvent::Reinstated | NodeTailEvent::Heartbeat => return false,
+            NodeTailEvent::Typing(..)
+            | NodeTailEvent::Draft(..)
+            | NodeTailEvent::ReadMarker(..)
+            | NodeTailEvent::Reinstated
+            | NodeTailEvent::Heartbeat => return false,
         };
         self.ledger.tail_event(call, event);
         let now = self.ledger.now();

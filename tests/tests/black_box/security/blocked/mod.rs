@@ -258,7 +258,8 @@ fn check_blocked(state: State, method: &MethodDescriptor, responses: &[(&str, Re
     let leaks =
         served.filter(|(role, canary)| state.blocks(*canary) && !is_exempt_name(method, role, *canary));
     let leaks: BTreeSet<_> = leaks.collect();
-    let is_refused = ["AppendMessage", "PutAttachment"].contains(&method.name()) && state != State::Visitor;
+    let is_refused =
+        ["AppendMessage", "PutAttachment", "SendDraft"].contains(&method.name()) && state != State::Visitor;
     let writers = responses
         .iter()
         .filter(|(_, it)| is_refused && it.error.is_none());

@@ -127,6 +127,8 @@ impl Request<'_> {
             ("RemoveParticipant" | "AddParticipant", _, "subject") | (_, _, "assignee") => {
                 Fill::Text(person.agent())
             }
+            ("SendDraft", _, "subject" | "request_id") => Fill::text("bot"),
+            ("SendDraft", _, "kind" | "number") => Fill::Number(3),
             ("DecideBrakedErasures", _, "decision") => Fill::Any,
             ("AddParticipant", _, "kind") | (_, _, "scope") => Fill::Number(2),
             ("RecordConsent" | "WithdrawConsent", _, "purpose") => Fill::text("offers"),
