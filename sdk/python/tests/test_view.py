@@ -113,6 +113,8 @@ def test_a_reset_replaces_the_view_in_one_step(context, client, chat, connect, m
 @pytest.mark.parametrize("fault", ["fails", "is slow"])
 def test_the_view_is_loading_while_the_read_after_a_reset(context, client, chat, connect, monkeypatch, fault):
     seen = with_an_agent(context, client, chat, connect)
+    client.mark_read(chat, "tom", purpose="support")
+    seen.until(lambda: seen.view[-1]["read_markers"])
     healthy = threading.Event()
     real_sync = eunoe.sync._timeline.Timeline.newest
     real_async = eunoe.aio._timeline.Timeline.newest
@@ -138,4 +140,5 @@ def test_the_view_is_loading_while_the_read_after_a_reset(context, client, chat,
     seen.until_view("loading", [])
     healthy.set()
     seen.until(lambda: seen.view[-1]["state"] == "open")
+    assert all(it["drafts"] == it["typing"] == it["read_markers"] == [] for it in seen.view if it["state"] == "loading")
     assert seen.view[-1]["messages"][1]["subject"] == "" and ("open", []) not in shown(seen)

@@ -13,6 +13,7 @@ from eunoe import errors, types
 from test_conversation import START
 from test_conversation_events import Recorder, texts
 from test_scripted_node import AGENT, CHAT, ScriptedNode, status
+from test_view_notices import draft, until_drafts
 
 JUNK = [RuntimeError("signed out"), '{"error":"slow_down"}', "<html> Too Many Requests </html>", "", None]
 
@@ -77,17 +78,20 @@ def test_an_object_sends_and_reads_nothing_as_the_next_person(person, context, c
     assert texts(chat.history()) == ["from Anna"]
 
 
-def test_a_view_is_gone_when_its_stream_would_reconnect_as_another_person(person, context, connect):
+def test_a_view_is_gone_when_its_stream_would_reconnect_as_another_person(person, context, client, connect):
     login = Login(person("subject", "anna", agent="tom").token)
     shared = connect(with_token(context, login))
     chat = shared.conversation(name="help", **START)
     chat.send("secret")
     seen = Recorder(chat, "view", "reset")
     seen.until_view("open", ["secret"])
+    draft(client, chat.id, 1, "unfinished")
+    until_drafts(seen, "unfinished")
     login.token = person("agent", "tom").token
     end_streams(shared)
     seen.until(lambda: seen.connection[-1] == "stopped")
     assert (seen.view[-1]["state"], seen.view[-1]["messages"], seen.reset) == ("gone", [], [{"cause": "gone"}])
+    assert not any(it["drafts"] for it in seen.view if it["state"] == "gone")
     assert [(it.reason, it.retryable) for it in seen.error] == [("PERSON_CHANGED", False)]
 
 

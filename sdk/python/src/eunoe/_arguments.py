@@ -78,6 +78,13 @@ def message_name(seq: int | str | None, message_id: str | None) -> dict[str, Any
     return {"message_ref" if isinstance(seq, str) else "seq": seq}
 
 
+def message_id(message: str | Mapping[str, object]) -> str:
+    found = message.get("id") if isinstance(message, Mapping) else message
+    if not isinstance(found, str):
+        raise _not_this(message, "message", "a message, or its id")
+    return found
+
+
 def attachment_id(attachment: str | Mapping[str, object]) -> str:
     found = attachment.get("id") if isinstance(attachment, Mapping) else attachment
     if not isinstance(found, str):

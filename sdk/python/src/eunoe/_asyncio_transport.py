@@ -55,6 +55,38 @@ async def call_back(handler: Callable[[Any], object], value: object) -> None:
         await result
 
 
+async def close_source(source: object) -> None:
+    """Closes a generator or a model's stream. Its failure to close must not hide why it was closed."""
+    if (close := getattr(source, "aclose", None) or getattr(source, "close", None)) is not None:
+        with suppress(Exception):
+            if inspect.isawaitable(result := close()):
+                await result
+
+
+class Interruption:
+    """A block that another task can end, without an exception, while it waits."""
+
+    def __init__(self) -> None:
+        self._timeout = asyncio.timeout(None)
+        self._is_running = False
+
+    def request(self) -> None:
+        if self._is_running:
+            self._timeout.reschedule(0)
+
+    async def __aenter__(self) -> None:
+        await self._timeout.__aenter__()
+        self._is_running = True
+
+    async def __aexit__(self, *failure: Any) -> bool:
+        self._is_running = False
+        try:
+            await self._timeout.__aexit__(*failure)
+        except TimeoutError:
+            return True
+        return False
+
+
 class Queue(Generic[Item]):
     """An unbounded queue with one reader. `None` wakes the reader, and ends an iteration."""
 

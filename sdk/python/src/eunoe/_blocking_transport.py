@@ -53,6 +53,26 @@ def call_back(handler: Callable[[Any], object], value: object) -> None:
     handler(value)
 
 
+def close_source(source: object) -> None:
+    """Closes a generator or a model's stream. Its failure to close must not hide why it was closed."""
+    if (close := getattr(source, "close", None)) is not None:
+        with suppress(Exception):
+            close()
+
+
+class Interruption:
+    """Nothing can end a thread's wait, so the block must check for itself when it continues."""
+
+    def request(self) -> None:
+        pass
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, *_: object) -> None:
+        pass
+
+
 class Queue(Generic[Item]):
     """An unbounded queue with one reader. `None` wakes the reader, and ends an iteration."""
 

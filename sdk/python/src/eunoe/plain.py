@@ -137,6 +137,38 @@ class Typing(TypedDict):
     active: bool
 
 
+class Draft(TypedDict):
+    """A bot's unfinished message. Show it, and never store it: no event would tell you to delete it."""
+
+    id: str
+    """The id that the finished message will have."""
+    author: str
+    subject: str
+    """The same as `author`, under the name that every SDK has."""
+    kind: str
+    text: str
+    """The whole text so far."""
+    private: bool
+    parent_id: str | None
+
+
+class ReadMarker(TypedDict):
+    participant: Participant
+    seq: int
+    """Of the last message that they have read."""
+
+
+class Edit(TypedDict):
+    id: str
+    seq: int
+    edits: int
+    """The number of this edit, which is the `expected_edits` of the next."""
+    time: str
+    replayed: bool
+    masked: int
+    state: str
+
+
 class Reset(TypedDict):
     cause: Literal["erased", "withheld", "gone"]
     """Discard your copies and read again. After `gone`, nothing is readable."""
@@ -150,6 +182,11 @@ class View(TypedDict):
     messages: list[Message]
     """The newest messages without a gap, oldest first, each with its current content. None is an annotation."""
     has_older: bool
+    drafts: NotRequired[list[Draft]]
+    """The answers that bots are writing. The view that gets the finished message no longer has its draft."""
+    typing: NotRequired[list[Participant]]
+    """The others who are typing now."""
+    read_markers: NotRequired[list[ReadMarker]]
 
 
 class Summary(TypedDict):
@@ -226,6 +263,34 @@ def ack(stored: types.Ack) -> Ack:
         replayed=stored.replayed,
         masked=stored.masked,
         annotator_joined=stored.annotator_joined,
+    )
+
+
+def draft(event: types.Draft) -> Draft:
+    return Draft(
+        id=event.message_id,
+        author=event.author.subject,
+        subject=event.author.subject,
+        kind=participant(event.author)["kind"],
+        text=event.text,
+        private=event.private,
+        parent_id=event.parent_message_id or None,
+    )
+
+
+def read_marker(stored: types.ReadMarker) -> ReadMarker:
+    return ReadMarker(participant=participant(stored.participant), seq=stored.seq)
+
+
+def edit(response: types.EditMessageResponse) -> Edit:
+    return Edit(
+        id=response.message_id,
+        seq=response.seq,
+        edits=response.edit,
+        time=response.time.ToJsonString(),
+        replayed=response.replayed,
+        masked=response.masked,
+        state=_content_state(response.state),
     )
 
 

@@ -1,12 +1,12 @@
 """Conversations, messages and attachments."""
 
-from collections.abc import AsyncIterator, Iterable, Sequence
+from collections.abc import AsyncIterable, AsyncIterator, Iterable, Sequence
 from typing import Any, overload
 
 from .. import _arguments, content, types
 from ..content import Conversation
 from ..errors import EunoeError
-from . import _batch
+from . import _answer, _batch
 from ._base import Base, as_one_person
 from ._streams import Download, Tail
 
@@ -80,6 +80,29 @@ class Chat(Base):
         )
         return (await self.services.chat.append_message(types.AppendMessageRequest(message=message))).ack
 
+    async def stream_answer(
+        self,
+        conversation_id: str,
+        author: types.Participant,
+        chunks: AsyncIterable[str],
+        *,
+        purpose: str,
+        about: Sequence[str] = (),
+        private: bool = False,
+        parent_id: str | None = None,
+        request_id: str = "",
+    ) -> types.Ack:
+        """Shows a bot's text in drafts while `chunks` yields it, and then appends it as one message.
+
+        Nothing is stored if `chunks` fails or has no text, or if a node refuses a draft for good. `chunks` is closed
+        once it has been read.
+        """
+        part = types.Part(text="", about=_arguments.strings(about, "about"))
+        message = content.message(
+            conversation_id, author, part, purpose=purpose, private=private, parent_id=parent_id, request_id=request_id
+        )
+        return await _answer.stream_answer(as_one_person(self), message, chunks)
+
     async def append_many(self, messages: Iterable[types.MessageInput]) -> list[types.Ack | EunoeError]:
         """Appends up to 1,000 messages or 4 MiB, and returns an ack or an error for each.
 
@@ -134,9 +157,19 @@ class Chat(Base):
                 yield message
 
     async def tail(
-        self, conversation: Conversation, *, purpose: str, after_seq: int | None = None, position: str | None = None
+        self,
+        conversation: Conversation,
+        *,
+        purpose: str,
+        after_seq: int | None = None,
+        position: str | None = None,
+        drafts: bool = False,
+        read_markers: bool = False,
     ) -> Tail:
-        """Follows a conversation after a sequence number, after a position, or from the time of this call."""
+        """Follows a conversation after a sequence number, after a position, or from the time of this call.
+
+        `drafts` and `read_markers` add the events `draft` and `read_marker`.
+        """
         if after_seq is not None and position is not None:
             raise _arguments.invalid("position", "give either after_seq or position")
         client = as_one_person(self)
@@ -148,6 +181,8 @@ class Chat(Base):
             purpose=purpose,
             after_seq=after_seq,
             position=position,
+            drafts=drafts,
+            read_markers=read_markers,
         )
         return Tail(client._calls, request)
 

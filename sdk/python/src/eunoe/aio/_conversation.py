@@ -1,24 +1,27 @@
 """One conversation, for one purpose and one author."""
 
+import copy
 import secrets
 import warnings
 import weakref
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterable, AsyncIterator, Callable, Sequence
 from typing import Any, Literal, Self, overload
 
 from .. import _arguments, content, plain, types
 from .._arguments import NEEDS_AUTHOR, invalid
 from .._asyncio_transport import Future
 from .._fold import fold
+from .._target import Target
 from ..errors import EunoeError
+from . import _start
 from ._base import as_one_person
 from ._chat import Chat
 from ._desk import Desk
 from ._erasure import Erasures
 from ._feed import EVENTS, Feed
+from ._start import VISITOR
 from ._subscription import Subscription
-
-VISITOR = types.ParticipantKind.PARTICIPANT_KIND_VISITOR
+from ._typing import TypingSender
 
 
 class Parts(Chat, Desk, Erasures):
@@ -29,17 +32,26 @@ class Conversation:
     """The result of `Client.conversation`. Its methods return the dictionaries of `eunoe.plain`."""
 
     def __init__(
-        self, client: Parts, found: types.Conversation, purpose: str, author: types.Participant | None
+        self,
+        client: Parts,
+        found: types.Conversation,
+        purpose: str,
+        author: types.Participant | None,
+        deferred: types.StartConversationRequest | None = None,
     ) -> None:
+        """With `deferred`, `found` has no id, and the first message starts the conversation with that request."""
         self.id = found.id
+        """Empty until the first message, if the creation is deferred."""
         self.title = found.title
         """The title when the conversation was opened."""
         self._client = client
         self._purpose = purpose
         self._author = author
-        people = [author] if author is not None and author.kind == VISITOR else found.participants
-        self._visitors = [person.subject for person in people if person.kind == VISITOR]
-        self._feed = Feed(client, found.id, purpose)
+        self._participants = list(found.participants)
+        self._deferred = deferred
+        self._target = Target(found.id, purpose)
+        self._feed = Feed(client, self._target, "" if author is None else author.subject)
+        self._typing = TypingSender(client._calls, author)
         self._followers: weakref.WeakSet[Subscription] = weakref.WeakSet()
         self._stops = 0
         self._closed = False
@@ -65,7 +77,6 @@ class Conversation:
             raise invalid("files", "expected a list of eunoe.File")
         request_id = request_id or secrets.token_hex(16)
         message = types.MessageInput(
-            conversation_id=self.id,
             author=self._author,
             parts=_arguments.parts(it for it in parts if it != "" or not files),
             purpose=self._purpose,
@@ -77,6 +88,8 @@ class Conversation:
             warnings.warn("a message with nothing but blank text is stored; check it before sending", stacklevel=2)
         client = as_one_person(self._client)
         try:
+            await self._create(client)
+            message.conversation_id = self.id
             for number, file in enumerate(files):
                 stored = await client.upload(
                     self.id, self._author, file.data, purpose=self._purpose, request_id=f"{request_id}/{number}"
@@ -86,7 +99,52 @@ class Conversation:
         except EunoeError as error:
             error.request_id = request_id
             raise
+        self._typing.reset()
         return ack
+
+    async def _create(self, client: Parts) -> None:
+        """Concurrent calls get the same conversation, as concurrent pages do."""
+        if (deferred := self._deferred) is None:
+            return
+        found = await _start.current(client, copy.deepcopy(deferred))
+        self._participants = list(found.participants)
+        self.title = found.title
+        self.id = found.id
+        self._target.id = found.id
+        self._deferred = None
+        self._feed.refresh()
+        for subscription in list(self._followers):
+            subscription.wake()
+
+    async def stream_answer(
+        self,
+        chunks: AsyncIterable[str],
+        *,
+        about: Sequence[str] = (),
+        private: bool = False,
+        parent_id: str | None = None,
+        request_id: str = "",
+    ) -> plain.Ack:
+        """Shows a bot's text in drafts while `chunks` yields it, and then appends it. See `Client.stream_answer`."""
+        ack = await self._client.stream_answer(
+            self.id,
+            self._author or types.Participant(),
+            chunks,
+            purpose=self._purpose,
+            about=about,
+            private=private,
+            parent_id=parent_id,
+            request_id=request_id,
+        )
+        return plain.ack(ack)
+
+    async def typing(self, active: bool = True) -> None:
+        """Tells the others that the author is typing, or has stopped. Call it at each keystroke.
+
+        It sends one notice in three seconds, and ignores a failure to send it.
+        """
+        if self.id:
+            await self._typing.send(self.id, active)
 
     async def annotate(
         self, message_id: str, name: str, value: str, *, private: bool = False, request_id: str | None = None
@@ -94,6 +152,8 @@ class Conversation:
         """Sets the author's annotation of a message, also in a closed conversation. An empty value takes it back."""
         if not isinstance(value, str):
             raise invalid("value", 'must be a string; "" takes the annotation back')
+        if not self.id:
+            raise invalid("message_id", "the conversation has no message yet")
         message = types.MessageInput(
             conversation_id=self.id,
             author=self._author,
@@ -114,6 +174,8 @@ class Conversation:
 
     async def history(self) -> list[plain.Message]:
         """Returns all messages, replies included, oldest first. Annotations are in the messages that they are for."""
+        if not self.id:
+            return []
         return fold([plain.message(it) async for it in self._client.messages(self.id, purpose=self._purpose)])
 
     async def roots(self) -> list[plain.Message]:
@@ -125,6 +187,8 @@ class Conversation:
         return await self._list(types.ListMessagesRequest(replies_to=message_id or ""))
 
     async def _list(self, request: types.ListMessagesRequest) -> list[plain.Message]:
+        if not self.id:
+            return []
         request.conversation.id, request.purpose = self.id, self._purpose
         pages = self._client.services.chat.list_messages_pages(request)
         return [plain.message(it) async for page in pages for it in page.messages]
@@ -201,13 +265,17 @@ class Conversation:
 
     async def mark_read(self, seq: int = 0) -> None:
         """Records that the author has read up to a message, by default the newest."""
+        if not self.id:
+            return
         subject = "" if self._author is None else self._author.subject
         with _arguments.needed("author", self._author, NEEDS_AUTHOR, "subject"):
             await self._client.mark_read(self.id, subject, purpose=self._purpose, seq=seq)
+        self._feed.refresh()
 
     async def close_conversation(self) -> None:
         """Closes the conversation for everyone. It accepts no more messages."""
-        await self._client.close_conversation(self.id, purpose=self._purpose)
+        if self.id:
+            await self._client.close_conversation(self.id, purpose=self._purpose)
 
     async def end(self) -> None:
         """The same as `close_conversation`."""
@@ -215,9 +283,11 @@ class Conversation:
 
     async def erase(self, *, urgent: bool = False) -> plain.Erasure:
         """Erases the visitor, with all their conversations."""
-        if len(self._visitors) != 1:
+        people = [self._author] if self._author is not None and self._author.kind == VISITOR else self._participants
+        visitors = [person.subject for person in people if person.kind == VISITOR]
+        if len(visitors) != 1:
             raise invalid("author", "the conversation does not have exactly one visitor, so name one as the author")
-        return plain.erasure(await self._client.erase_subject(self._visitors[0], urgent=urgent))
+        return plain.erasure(await self._client.erase_subject(visitors[0], urgent=urgent))
 
     def stop(self) -> None:
         """Removes the handlers and ends the iterators of this object, which stays usable."""

@@ -4,6 +4,7 @@ Their subscription starts now, and earlier messages are read in pages. An event 
 subscription, and is applied after the page.
 """
 
+import math
 import threading
 import time
 from collections.abc import Callable
@@ -13,6 +14,7 @@ from typing import Any
 from .. import errors, plain, types
 from .._asyncio_transport import Future, call_back, complete, current_worker, new_future, spawn
 from .._person import PERSON_CHANGED
+from .._target import Target
 from ..errors import EunoeError
 from ._chat import Chat
 from ._reload import Reload
@@ -46,10 +48,11 @@ async def _raise(error: Exception) -> None:
 
 
 class Feed:
-    def __init__(self, client: Chat, conversation_id: str, purpose: str) -> None:
+    def __init__(self, client: Chat, target: Target, subject: str) -> None:
+        """`subject` is the author's. It is empty if the token names them."""
         self._client = client
-        self._id = conversation_id
-        self._purpose = purpose
+        self._target = target
+        self._subject = subject
         # It guards the listeners, `_older` and whether the worker runs. The other fields belong to the worker.
         self._lock = threading.RLock()
         self._listeners: list[_Listener] = []
@@ -63,7 +66,7 @@ class Feed:
 
     @property
     def connection(self) -> plain.ConnectionState:
-        if not self._of(*_SUBSCRIBING):
+        if not (self._of(*_SUBSCRIBING) and self._target.id):
             return "stopped"
         return "connecting" if self._state == "stopped" else self._state
 
@@ -85,7 +88,9 @@ class Feed:
                 raise errors.InvalidArgumentError("INVALID_ARGUMENT", "load_older needs a handler of the event view")
             self._older.append(loaded := new_future())
             self._wake()
-        if current_worker() is self._worker:
+        if not self._target.id:
+            complete(loaded)
+        elif current_worker() is self._worker:
             # The page is read after the calling handler has returned, so that handler must not wait for it.
             complete(loaded)
         return loaded
@@ -97,7 +102,7 @@ class Feed:
             return waiting
 
     def refresh(self) -> None:
-        """Makes the view of a closed conversation show a new annotation without waiting for the poll."""
+        """Makes the view of a closed conversation show a change without waiting for the poll."""
         if (subscription := self._subscription) is not None:
             subscription.refresh()
 
@@ -118,9 +123,7 @@ class Feed:
 
     def subscribe(self, after_seq: int | None = None) -> Subscription:
         """Returns the events after a message, or from now."""
-        name = types.ConversationName(id=self._id)
-        request = types.TailConversationRequest(conversation=name, purpose=self._purpose, after_seq=after_seq)
-        return Subscription(self._client._hubs, self._client._calls, request)
+        return Subscription(self._client._hubs, self._client._calls, self._target, after_seq)
 
     async def _run(self) -> None:
         self._worker = current_worker()
@@ -159,13 +162,19 @@ class Feed:
             if self._has_newcomer:
                 self._has_newcomer = False
                 subscription.hurry()
-            timeout = max(0, read_at - time.monotonic()) if has_started and self._is_behind() else None
-            if (event := await subscription.next(timeout)) is not None:
+            # Only a view shows them, and each draft costs the node a decryption and an entry in the ledger.
+            subscription.ask_for_notices(self._timeline is not None)
+            event = await subscription.next(self._time_left(read_at if has_started and self._is_behind() else math.inf))
+            if subscription.is_voided and self._timeline is not None:
+                self._timeline.notices.clear()
+            if event is not None:
                 await self._report_state(subscription.state, None)
                 has_started = True
                 is_closing = event.HasField("closed") or (is_closing and not event.HasField("message"))
                 if subscription.is_renumbered:
                     self._renumber()
+                if self._timeline is not None:
+                    self._note(self._timeline, subscription, event)
                 await self._apply(event)
                 await self._show()
             if has_started and subscription.state == "connected" and time.monotonic() >= read_at:
@@ -173,13 +182,28 @@ class Feed:
             elif subscription.state != "connected":
                 read_at = time.monotonic() + _RETRY_SECONDS / 10
 
+    def _time_left(self, until: float) -> float | None:
+        if self._timeline is not None:
+            until = min(until, self._timeline.notices.next_expiry)
+        return None if until == math.inf else max(0, until - time.monotonic())
+
+    def _note(self, timeline: Timeline, subscription: Subscription, event: types.TailConversationResponse) -> None:
+        """Applies the events that are best effort to the view."""
+        timeline.may_lack_markers |= subscription.is_resumed
+        if event.HasField("draft"):
+            timeline.add_draft(event.draft)
+        elif event.HasField("read_marker"):
+            timeline.add_marker(event.read_marker)
+        elif event.HasField("typing") and event.typing.participant.subject != (self._subject or subscription.subject):
+            timeline.add_typing(event.typing)
+
     def _renumber(self) -> None:
         for reader in self._of(*_READING):
             reader.next_seq = 0 if reader.last_public_id else 1
             reader.is_behind = True
 
     def _is_behind(self) -> bool:
-        if self._timeline is not None and (self._timeline.is_behind or self._timeline.may_be_reopened or self._older):
+        if self._timeline is not None and (self._timeline.is_behind or self._timeline.needs_state or self._older):
             return True
         return any(it.is_behind for it in self._of(*_READING))
 
@@ -202,7 +226,7 @@ class Feed:
         if timeline.is_behind:
             timeline.replace(await timeline.newest())
             await self._show()
-        elif timeline.may_be_reopened:
+        elif timeline.needs_state:
             await timeline.read_state()
             await self._show()
         elif self._older:
@@ -220,12 +244,14 @@ class Feed:
                 complete(loaded)
 
     async def _catch_up(self, reader: _Listener) -> None:
-        name = types.ConversationName(id=self._id)
+        name = types.ConversationName(id=self._target.id)
         if not reader.next_seq:
-            last = await self._client.get_message(self._id, message_id=reader.last_public_id, purpose=self._purpose)
+            last = await self._client.get_message(
+                self._target.id, message_id=reader.last_public_id, purpose=self._target.purpose
+            )
             reader.next_seq = last.seq + 1
         request = types.ListMessagesRequest(
-            conversation=name, purpose=self._purpose, from_seq=reader.next_seq, page_size=_PAGE_SIZE
+            conversation=name, purpose=self._target.purpose, from_seq=reader.next_seq, page_size=_PAGE_SIZE
         )
         page = await self._client.services.chat.list_messages(request)
         reader.is_behind = bool(page.next_page_token)
@@ -285,6 +311,8 @@ class Feed:
                 self._timeline.drop("gone")
             else:
                 reload = Reload(self._timeline, self._client._calls)
+                self._timeline.notices.clear()
+                await self._show()
         await self._emit("reset", reset)
         if reload is not None:
             await reload.finish()
@@ -294,14 +322,17 @@ class Feed:
             self._timeline = None
             self._end_older()
             return
-        self._timeline = self._timeline or Timeline(self._client, self._id, self._purpose)
+        self._timeline = self._timeline or Timeline(self._client, self._target)
+        view = self._timeline.current()
         for viewer in viewers:
-            if viewer.shown is not self._timeline.view:
-                viewer.shown = self._timeline.view
+            if viewer.shown is not view:
+                viewer.shown = view
                 await self._call(viewer, viewer.shown)
 
     async def _fail(self, error: EunoeError) -> None:
         stopped = self._of(*_SUBSCRIBING)
+        if self._timeline is not None:
+            self._timeline.notices.clear()
         if error.reason == PERSON_CHANGED or (error.from_node and isinstance(error, _UNREADABLE)):
             if self._timeline is None:
                 await self._show()

@@ -3,11 +3,12 @@
 import hashlib
 from collections.abc import AsyncIterator, Sequence
 
-from .. import _arguments, content, plain, types
+from .. import _arguments, _person, content, plain, types
 from .._arguments import NEEDS_AUTHOR, NEEDS_SUBJECT, invalid
 from . import _start
 from ._base import as_one_person
-from ._conversation import VISITOR, Conversation, Parts
+from ._conversation import Conversation, Parts
+from ._start import VISITOR
 
 
 class Conversations(Parts):
@@ -25,6 +26,7 @@ class Conversations(Parts):
         notice: str = "",
         consent: Sequence[str] = (),
         method: types.ConsentMethod | str | None = None,
+        defer_creation: bool = False,
     ) -> Conversation:
         """Opens a conversation by `current`, `own_name`, `name`, `id` or `ref`. A person's token needs no `author`.
 
@@ -35,6 +37,9 @@ class Conversations(Parts):
         if `author` is a visitor. That records that `notice` was shown, and a consent by `method` to each purpose in
         `consent`. Repeating a name or `ref` changes no decision. `current` records a consent only for a purpose about
         which the visitor has never decided. The client's `consent` records a new decision.
+
+        With `current` and `defer_creation`, a visitor without a conversation gets an empty one that has no `id`.
+        Nothing is stored, not even the notice or a consent, until its first `send`.
         """
         author = _arguments.participant(author, "author")
         is_visitor = author is not None and author.kind == VISITOR
@@ -46,6 +51,8 @@ class Conversations(Parts):
             raise invalid("own_name" if own_name else "name", "only a visitor's conversation has a name")
         if current and author is not None and not is_visitor:
             raise invalid("author", "only a visitor has a current conversation")
+        if defer_creation and not current:
+            raise invalid("defer_creation", "needs current=True")
         name = own_name or name
         opener = as_one_person(self)
         # Without an author, the token says who writes, so it must keep naming this person.
@@ -69,6 +76,10 @@ class Conversations(Parts):
         if consent or (notice and method):
             start.method = _arguments.enum(types.ConsentMethod, method, "method")
         with _arguments.needed("author", author, NEEDS_AUTHOR, "participants", "subject"):
+            if defer_creation and not await _start.has_current(opener, start):
+                visitor = author or content.visitor(_person.subject_of(opener._calls.token()))
+                planned = types.Conversation(title=title, participants=[visitor])
+                return Conversation(user, planned, purpose, author, start)
             found = await (_start.current(opener, start) if current else _start.named(opener, start, name))
         return Conversation(user, found, purpose, author)
 

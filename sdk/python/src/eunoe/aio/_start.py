@@ -8,7 +8,8 @@ from contextlib import suppress
 from .. import _person, types
 from ..errors import AlreadyExistsError, FailedPreconditionError, NotFoundError, PermissionDeniedError
 from ._base import Base
-from ._conversation import VISITOR
+
+VISITOR = types.ParticipantKind.PARTICIPANT_KIND_VISITOR
 
 
 async def entries(client: Base, purpose: str, subject: str, *, own_only: bool) -> AsyncIterator[types.InboxEntry]:
@@ -57,6 +58,19 @@ async def current(client: Base, start: types.StartConversationRequest) -> types.
                 if _is_usable(created) and (not subject or subject in (it.subject for it in created.participants)):
                     return created
     return await named(client, start, secrets.token_hex(16))
+
+
+async def has_current(client: Base, start: types.StartConversationRequest) -> bool:
+    """Returns whether `current` would find a conversation. It stores nothing."""
+    [purpose] = start.conversation.purposes
+    subject = next((it.subject for it in start.conversation.participants), "")
+    try:
+        return _is_usable(await _newest(client, purpose, subject))
+    except FailedPreconditionError:
+        # The read may only lack the first consent, which the creation will bring.
+        if not (await _drop_decided(client, start, subject) and purpose in start.consented_purposes):
+            raise
+        return False
 
 
 def _is_usable(found: types.Conversation) -> bool:

@@ -3,9 +3,10 @@
 import random
 import time
 
-from .. import _status, plain, types
+from .. import _person, _status, plain, types
 from .._asyncio_transport import Queue
 from .._numbering import Numbering
+from .._target import Target
 from ..errors import EunoeError
 from ._calls import Calls
 from ._hub import Events, Hub, Hubs
@@ -13,15 +14,17 @@ from ._hub import Events, Hub, Hubs
 # A closed conversation has no subscription, but can still be annotated, redacted, erased or reopened.
 _CLOSED_POLL_SECONDS = 15.0
 _FAILURES_UNTIL_OFFLINE = 3
+_VOIDING = ("ERASED_MEANWHILE", "POLICY_CHANGED")
 
 
 class Subscription:
     """The events of one conversation, for one reader. Each message arrives once, whatever fails temporarily."""
 
-    def __init__(self, hubs: Hubs, calls: Calls, request: types.TailConversationRequest) -> None:
+    def __init__(self, hubs: Hubs, calls: Calls, target: Target, after_seq: int | None) -> None:
         self._hubs = hubs
         self._calls = calls
-        self._request = request
+        self._target = target
+        self._request = types.TailConversationRequest(purpose=target.purpose, after_seq=after_seq)
         self._events: Events = Queue()
         self._place: tuple[Hub, int] | None = None
         # When to subscribe. `None` while it is subscribed.
@@ -29,11 +32,18 @@ class Subscription:
         self._failures = 0
         # Whether this client has written since it subscribed. The event `closed` may precede that write.
         self._is_stale = False
-        self._last_seq = request.after_seq if request.HasField("after_seq") else None
+        self._last_seq = after_seq
         self._numbering = Numbering()
         self.is_renumbered = False
         """Whether the sequence numbers changed with the last event."""
-        self.state: plain.ConnectionState = "connecting"
+        self._is_answered = False
+        self.is_resumed = False
+        """Whether the last event was the first since it subscribed. Notices before it are lost."""
+        self.is_voided = False
+        """Whether the last `next` found the tail ended by an erasure or a withholding, whose event is yet to come."""
+        self.subject = ""
+        """The person of the token with which it subscribed."""
+        self.state: plain.ConnectionState = "connecting" if target.id else "stopped"
         self.failure: EunoeError | None = None
         """The last temporary failure."""
 
@@ -41,12 +51,18 @@ class Subscription:
         """Returns the next event, or `None` after anything else. Raises a failure that is permanent."""
         if self._is_stale:
             self.hurry()
-        if self._due is not None:
+        if not self._target.id:
+            self._hubs.register(self._events)
+        elif self._due is not None:
+            if self.state == "stopped":
+                self.state = "connecting"
+                return None
             if (left := self._due - time.monotonic()) > 0:
                 timeout = left if timeout is None else min(left, timeout)
             elif not self._events.size():
                 self._subscribe()
         item = await self._events.get(timeout)
+        self.is_voided = isinstance(item, EunoeError) and item.reason in _VOIDING
         self.is_renumbered = isinstance(item, types.TailConversationResponse) and self._numbering.changes_with(item)
         if self.is_renumbered:
             self._last_seq = None
@@ -62,6 +78,8 @@ class Subscription:
         if isinstance(item, types.TailConversationResponse):
             self._failures = 0
             self.state = "connected"
+            self.is_resumed = not self._is_answered
+            self._is_answered = True
             if item.position:
                 self._request.position = item.position
             if item.HasField("closed"):
@@ -77,12 +95,15 @@ class Subscription:
         """It is the reader that asks for the token, because the function's answer may depend on who asks."""
         self._hubs.register(self._events)
         self._is_stale = False
+        self._is_answered = False
         self._due = None
+        self._request.conversation.id = self._target.id
         try:
             token = self._calls.token()
         except EunoeError as error:
             self._events.put(error)
             return
+        self.subject = _person.subject_of(token)
         hub = self._hubs.of(token)
         self._place = (hub, hub.add(self._request, self._events, token))
 
@@ -94,6 +115,21 @@ class Subscription:
         self.state = "offline" if self._failures >= _FAILURES_UNTIL_OFFLINE else "connecting"
         delay = 0.5 if self._failures > 1 else 0.05
         self._due = time.monotonic() + (error.retry_after or 0) + delay * random.uniform(1, 2)
+
+    def ask_for_notices(self, is_wanted: bool) -> None:
+        """Turns the events `draft` and `read_marker` on or off. Only the reader may call it."""
+        if is_wanted == self._request.drafts:
+            return
+        self._request.drafts = is_wanted
+        self._request.read_markers = is_wanted
+        if self._due is None and (place := self._place) is not None:
+            self._events = Queue()
+            # The old queue may have had a wake-up.
+            self.wake()
+            # In this order the hub always has a reader, and keeps its stream.
+            self._subscribe()
+            hub, number = place
+            hub.remove(number)
 
     def hurry(self) -> None:
         """Asks immediately whether a closed conversation has changed. Only the reader may call it."""

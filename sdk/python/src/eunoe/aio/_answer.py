@@ -1,0 +1,54 @@
+"""Reads a stream of text, shows it in drafts, and stores it as one message."""
+
+from collections.abc import AsyncIterable, AsyncIterator
+
+from .. import _method, types
+from .._answer_text import AnswerText
+from .._arguments import invalid
+from .._asyncio_transport import Interruption, close_source
+from ..errors import EunoeError, InvalidArgumentError
+from ._base import Base
+from ._drafter import Drafter
+
+
+async def stream_answer(client: Base, message: types.MessageInput, chunks: AsyncIterable[str]) -> types.Ack:
+    """`message` has one text part, whose text the chunks replace."""
+    if message.author.kind != types.ParticipantKind.PARTICIPANT_KIND_BOT:
+        raise invalid("author", "only a bot may stream an answer, so pass eunoe.bot(...) as the author")
+    if not isinstance(chunks, AsyncIterable):
+        raise invalid("chunks", "expected an iterable of strings, which for asyncio must be asynchronous")
+    message = _method.completed(message, client._calls.tenant)
+    interruption = Interruption()
+    drafter = Drafter(client._calls, message, interruption.request)
+    try:
+        message.parts[0].text = await _read(chunks, drafter, interruption)
+        # The drafts are repeated meanwhile, because an append may wait for an election.
+        response = await client.services.chat.append_message(types.AppendMessageRequest(message=message))
+    except BaseException as error:
+        if isinstance(error, EunoeError) and error is drafter.refusal:
+            error.request_id = message.request_id
+        await drafter.withdraw()
+        raise
+    drafter.stop()
+    return response.ack
+
+
+async def _read(chunks: AsyncIterable[str], drafter: Drafter, interruption: Interruption) -> str:
+    text = AnswerText()
+    source: AsyncIterator[str] = chunks.__aiter__()
+    try:
+        async with interruption:
+            async for chunk in source:
+                if drafter.refusal is not None:
+                    break
+                text.add(chunk)
+                drafter.show(text.draft)
+    finally:
+        await close_source(source)
+        if source is not chunks:
+            await close_source(chunks)
+    if drafter.refusal is not None:
+        raise drafter.refusal
+    if not (whole := text.finish()):
+        raise InvalidArgumentError("EMPTY_ANSWER", "the chunks have no text, so nothing was stored", field="chunks")
+    return whole
