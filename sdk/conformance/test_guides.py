@@ -1,15 +1,17 @@
-"""Runs the pages that use only the command line and stock tools, and the desk's copy."""
+"""Runs the pages that use only the command line and stock tools, the desk's copy, and the streamed answer."""
 
 import sqlite3
 import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import closing
+from typing import Any
 
 import pytest
 
 import eunoe
-from cluster import Cluster, running_cluster, wait_until
+from cluster import TIMEOUT, Cluster, running_cluster, wait_until
+from model_server import running_model
 from test_quickstarts import ROOT, blocks, shell
 
 
@@ -79,3 +81,37 @@ def test_the_full_text_index_forgets(cluster: Cluster) -> None:
     assert [word for word in (b"marzipan", b"nougat", b"praline", b"toffee") if word in path.read_bytes()] == [
         b"toffee"
     ]
+
+
+def test_a_reader_shows_a_models_answer_as_a_draft_and_then_as_a_message(cluster: Cluster) -> None:
+    reader_code, bot_code = blocks("streaming.md", "python")
+    asked, drafted, answered = blocks("streaming.md", "text")[0].splitlines()
+    (cluster.root / "bot.py").write_text(bot_code)
+    printed = cluster.root / "printed"
+
+    def until_printed(line: str) -> None:
+        wait_until(lambda: line in printed.read_text().splitlines(), f"the reader has printed {line}")
+
+    def texts() -> Iterator[str]:
+        yield "Try our"
+        until_printed(drafted)
+        yield " Darjeeling."
+
+    requests: list[Any] = []
+    command = [sys.executable, "-X", "utf8", "-c", reader_code]
+    with (
+        printed.open("w") as output,
+        subprocess.Popen(command, cwd=cluster.root, stdin=subprocess.PIPE, stdout=output) as reader,
+        running_model(texts(), requests) as url,
+    ):
+        until_printed(asked)
+        shell(cluster, f"MODEL_URL={url} MODEL_KEY=none MODEL=test {sys.executable} bot.py")
+        until_printed(answered)
+        reader.communicate(b"\n", TIMEOUT)
+    assert reader.returncode == 0
+    assert printed.read_text().splitlines()[-1] == answered
+    assert requests == [{"model": "test", "messages": [{"role": "user", "content": "Which tea?"}], "stream": True}]
+
+
+def test_drafts_work_over_json(cluster: Cluster) -> None:
+    assert shell(cluster, "".join(blocks("streaming.md", "sh"))) == blocks("streaming.md", "text")[1]
