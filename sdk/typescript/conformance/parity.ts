@@ -6,10 +6,12 @@ import * as sdk from "../src/node.js";
 
 /** The arguments of all operations. Each reads only its own. */
 interface Arguments {
-  author?: { subject: string; kind: "visitor" | "agent" };
+  author?: { subject: string; kind: "visitor" | "agent" | "bot" };
   consent?: string[];
   method: sdk.Consent["method"];
   files?: { name: string; contentType: string; text: string }[];
+  chunks: string[];
+  parentId?: string;
   conversation: string;
   messageId: string;
   name: string;
@@ -60,6 +62,7 @@ const ADAPTERS: Record<string, (given: Arguments) => unknown> = {
     return opened().send({ ...given, files });
   },
   annotate: ({ messageId, name, value }) => opened().annotate(messageId, { name, value }),
+  streamAnswer: ({ chunks, parentId }) => opened().streamAnswer(chunks, { parentId }),
   thread: ({ messageId }) => opened().thread(messageId),
   async download({ seq }) {
     const attachment = (await opened().history())[seq - 1]?.attachments?.[0];

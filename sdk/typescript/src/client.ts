@@ -9,7 +9,7 @@ import { type ConsentOptions, giveConsent } from "./conversation/consent.js";
 import { OpenConversation } from "./conversation/conversation.js";
 import type { CompleteChange } from "./conversation/copy.js";
 import { Hub } from "./conversation/hub.js";
-import { type ConversationOptions, findOrCreate } from "./conversation/open.js";
+import { type ConversationOptions, findOrCreate, isDeferred } from "./conversation/open.js";
 import { type PlainSummary, summaries, type SummaryOptions } from "./conversation/summaries.js";
 import { BreachService } from "./generated/eunoe/accountability/v1/breach_pb.js";
 import { DocumentService } from "./generated/eunoe/accountability/v1/document_pb.js";
@@ -17,6 +17,7 @@ import { LedgerService } from "./generated/eunoe/accountability/v1/ledger_pb.js"
 import { RecipientService } from "./generated/eunoe/accountability/v1/recipient_pb.js";
 import { ReportService } from "./generated/eunoe/accountability/v1/report_pb.js";
 import { AuditService } from "./generated/eunoe/audit/v1/audit_pb.js";
+import type { Conversation } from "./generated/eunoe/chat/v1/chat_pb.js";
 import { ClusterService } from "./generated/eunoe/cluster/v1/cluster_pb.js";
 import { PolicyService } from "./generated/eunoe/policy/v1/policy_pb.js";
 import { CaseService } from "./generated/eunoe/rights/v1/case_pb.js";
@@ -92,7 +93,9 @@ export function createClient(pool: Pool): Client {
     cluster: bind(pool, ClusterService),
     async conversation(settings, given) {
       const options = acting(given);
-      const stored = await withToken(pool, () => findOrCreate(client, settings, options), options);
+      const open = async (): Promise<Conversation | undefined> =>
+        (await isDeferred(client, settings, options)) ? undefined : findOrCreate(client, settings, options);
+      const stored = await withToken(pool, open, options);
       return new OpenConversation(client, hub, stored, settings, actorOf(options).person);
     },
     consent(settings, given) {

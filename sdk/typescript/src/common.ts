@@ -10,7 +10,7 @@ export type { OpenConversation, PlainErasure } from "./conversation/conversation
 export type { Change, ChangesOptions, CompleteChangesOptions } from "./conversation/changes.js";
 export type { Consent, ConsentOptions } from "./conversation/consent.js";
 export type { CompleteChange, Removal, Upsert } from "./conversation/copy.js";
-export type { ConversationEvents, ConversationView } from "./conversation/events.js";
+export type { ConversationEvents, ConversationView, LiveView } from "./conversation/events.js";
 export type { FollowOptions } from "./conversation/follow.js";
 export type { ConnectionState } from "./conversation/hub.js";
 export type { ConversationOptions } from "./conversation/open.js";
@@ -18,13 +18,16 @@ export type {
   PlainAck,
   PlainAnnotation,
   PlainAttachment,
+  PlainDraft,
   PlainMessage,
   PlainPart,
   PlainParticipant,
+  PlainReadMarker,
 } from "./conversation/plain.js";
 export { plainMessage } from "./conversation/plain.js";
 export type { ClearablePositions, Positions } from "./conversation/positions.js";
-export type { AnnotationDraft, Draft, DraftPart } from "./conversation/sender.js";
+export type { Edit, PlainEditAck } from "./conversation/revise.js";
+export type { AnnotationDraft, AnswerOptions, Draft, DraftPart } from "./conversation/sender.js";
 export type { PlainSummary, SummaryOptions } from "./conversation/summaries.js";
 export { type ErrorCode, EunoeError, type Outcome } from "./error.js";
 export * from "./generated/eunoe/chat/v1/chat_pb.js";
@@ -35,6 +38,7 @@ export * from "./generated/eunoe/rights/v1/consent_pb.js";
 export * from "./generated/eunoe/rights/v1/subject_pb.js";
 export * from "./input.js";
 export { pages } from "./pages.js";
+export type { AnswerInput, Chunks } from "./services/answer.js";
 export type { Chat } from "./services/chat.js";
 export type { Desk } from "./services/desk.js";
 export type { Erasures, RequestedErasure } from "./services/erasure.js";

@@ -93,6 +93,12 @@ export function malformed(description: string, field?: string): EunoeError {
   return new EunoeError({ code: "INVALID_ARGUMENT", reason: "REQUEST_MALFORMED", description, field });
 }
 
+/** The caller has aborted the call's signal, or closed the client. */
+export function cancelled(isClosed: boolean): EunoeError {
+  const description = isClosed ? "the client is closed" : "the caller cancelled the call";
+  return new EunoeError({ code: "ABORTED", reason: "CALL_CANCELLED", description });
+}
+
 /** No request was sent, because the node could not be reached. */
 export function connectFailed(description: string): EunoeError {
   return new EunoeError({ code: "UNAVAILABLE", reason: "CONNECT_FAILED", description, retryable: true });

@@ -12,7 +12,8 @@ import { Agent } from "undici";
 import * as browser from "../src/browser.js";
 import * as sdk from "../src/node.js";
 import { collect, cuttable, failure } from "./cluster.js";
-import { agent, asVisitor, clients, cluster, connect, path, platform, purpose, sign, take, tenant, texts, watch } from "./shop.js";
+import { agent, asVisitor, clients, cluster, connect, emptyView, path, platform, purpose } from "./shop.js";
+import { sign, take, tenant, texts, watch } from "./shop.js";
 
 const numbers = (from: number, to: number) => Array.from({ length: to - from }, (_, n) => String(from + n));
 
@@ -43,7 +44,7 @@ test("an erased visitor's view ends without messages", async () => {
   const until = watch(chat);
   await until(({ messages }) => messages.length === 1);
   await (await platform.conversation({ purpose, id: chat.id })).erase();
-  assert.deepEqual(await until(({ state }) => state === "gone"), { state: "gone", messages: [], hasOlder: false });
+  assert.deepEqual(await until(({ state }) => state === "gone"), emptyView("gone"));
 });
 
 test("a message with files is stored once, and its files can be downloaded", async () => {

@@ -4,7 +4,7 @@ import { test } from "node:test";
 
 import * as sdk from "../src/node.js";
 import { cuttable, failure } from "./cluster.js";
-import { connectPage, connectWith, platform, purpose, sign, take, texts, tokenOf, watch } from "./shop.js";
+import { connectPage, connectWith, emptyView, platform, purpose, sign, take, texts, tokenOf, watch } from "./shop.js";
 
 const stored = async (id: string) => texts(await (await platform.conversation({ purpose, id })).history());
 const facts = ({ code, reason, retryable, outcome }: sdk.EunoeError) => [code, reason, retryable, outcome];
@@ -22,7 +22,7 @@ for (const [place, connect] of [["a page", connectPage], ["Node.js", connectWith
 
     signedIn = `${place}/ben`;
     const second = await client.conversation({ purpose, current: true });
-    assert.deepEqual(await view(() => true), { state: "gone", messages: [], hasOlder: false });
+    assert.deepEqual(await view(() => true), emptyView("gone"));
     assert.deepEqual((await errors).map(facts), [CHANGED]);
     const calls = [
       () => first.send("Ben"),

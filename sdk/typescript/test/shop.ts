@@ -80,16 +80,26 @@ export function take<Event extends keyof sdk.ConversationEvents>(chat: sdk.OpenC
 
 /** Keeps a handler of `view`, and returns a function that waits for a matching view. */
 export function watch(chat: sdk.OpenConversation) {
-  let [latest, wake] = [undefined as sdk.ConversationView | undefined, () => {}];
+  let [latest, wake] = [undefined as sdk.LiveView | undefined, () => {}];
   chat.on("view", (view) => {
     latest = view;
     wake();
   });
-  return async (matches: (view: sdk.ConversationView) => boolean) => {
+  return async (matches: (view: sdk.LiveView) => boolean) => {
     while (!matches(latest!)) await new Promise<void>((resolve) => (wake = resolve));
     return latest!;
   };
 }
+
+/** A view without any content. */
+export const emptyView = (state: sdk.LiveView["state"]): sdk.LiveView => ({
+  state,
+  messages: [],
+  hasOlder: false,
+  drafts: [],
+  typing: [],
+  readMarkers: [],
+});
 
 export const texts = (messages: readonly sdk.PlainMessage[]) => messages.map(({ text }) => text);
 export const [platform, agent] = [await connect(), await connect({ role: "agent", subject: "agent/1" })];

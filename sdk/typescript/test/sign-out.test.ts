@@ -10,10 +10,11 @@ import { poolOf } from "../src/client.js";
 import * as sdk from "../src/node.js";
 import { failure } from "./cluster.js";
 import { isSettled, mount, shown } from "./mounted.js";
-import { agent, connectPage, connectWith, purpose, sign, take, tenant, texts, tokenOf, watch } from "./shop.js";
+import { agent, connectPage, connectWith, emptyView, purpose } from "./shop.js";
+import { sign, take, tenant, texts, tokenOf, watch } from "./shop.js";
 
 const current = { purpose, current: true };
-const LOADING = { state: "loading", messages: [], hasOlder: false };
+const LOADING = emptyView("loading");
 /** Only ends a test that would wait for ever. */
 const LIMIT = { timeout: 120_000 };
 

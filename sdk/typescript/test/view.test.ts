@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import * as sdk from "../src/node.js";
-import { asVisitor, connectPage, platform, purpose, texts, tokenOf, watch } from "./shop.js";
+import { asVisitor, connectPage, emptyView, platform, purpose, texts, tokenOf, watch } from "./shop.js";
 
 const numbers = (from: number, to: number) => Array.from({ length: to - from }, (_, n) => String(from + n));
 
@@ -63,7 +63,7 @@ for (const fault of ["hangs", "fails"]) {
     let repair = () => {};
     repaired = new Promise((resolve) => (repair = resolve));
     await erase();
-    assert.deepEqual(await until(({ state }) => state !== "open"), { state: "loading", messages: [], hasOlder: false });
+    assert.deepEqual(await until(({ state }) => state !== "open"), emptyView("loading"));
     repaired = undefined;
     repair();
     assert.deepEqual((await until(({ state }) => state === "open")).messages.map(({ subject }) => subject), [""]);

@@ -4,9 +4,10 @@ import type { Transport } from "@connectrpc/connect";
 import {
   amend,
   badContext,
+  cancelled,
   combine,
   connectFailed,
-  EunoeError,
+  type EunoeError,
   type Outcome,
   RefusedCertificate,
   timedOut,
@@ -33,6 +34,8 @@ export interface Plan {
   retries?: (error: EunoeError) => boolean;
   /** Lets each attempt act as whoever is signed in. Otherwise all act as the person of the first. */
   isForAnyone?: boolean;
+  /** Shortens each attempt of a unary call. A node that fails it is avoided for that much longer. */
+  attemptMs?: number;
 }
 
 /** What one attempt needs to send its request. */
@@ -86,7 +89,8 @@ export class Call {
 
   /** Returns the time for the next attempt of a unary call. */
   attemptMs(): number {
-    return Math.ceil(Math.max(1, Math.min(this.#remainingMs(), this.#pool.timeouts.attemptMs)));
+    const { attemptMs = Infinity } = this.#plan;
+    return Math.ceil(Math.max(1, Math.min(this.#remainingMs(), this.#pool.timeouts.attemptMs, attemptMs)));
   }
 
   /** Gets the token for an attempt, and returns whom it names. */
@@ -163,7 +167,7 @@ export class Call {
     this.#link = undefined;
     const isNodeAtFault = !error.fromNode || (error.code === "UNAVAILABLE" && error.outcome === "no_effect");
     if (link && error.retryable && error.retryAfterMs === undefined && isNodeAtFault)
-      this.#pool.penalise(link);
+      this.#pool.penalise(link, this.#plan.attemptMs);
     if (link && error.code === "UNAUTHENTICATED" && (await this.#renewToken())) return;
     const isRefusal = error instanceof RefusedCertificate;
     if (isRefusal || (error.fromNode && error.code !== "DEADLINE_EXCEEDED")) this.#lastRejection = error;
@@ -198,8 +202,7 @@ export class Call {
   }
 
   #cancelled(): EunoeError {
-    const description = this.#pool.isClosed ? "the client is closed" : "the caller cancelled the call";
-    return new EunoeError({ code: "ABORTED", reason: "CALL_CANCELLED", description });
+    return cancelled(this.#pool.isClosed);
   }
 
   #report(error: EunoeError): EunoeError {

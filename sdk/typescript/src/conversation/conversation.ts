@@ -1,20 +1,23 @@
 // One conversation for one author, with plain values instead of protobuf messages.
-import { acting, Actor, type Person } from "../calls/actor.js";
+import { acting, Actor, type Person, subOf } from "../calls/actor.js";
 import { checkAppendOptions, checkKeys } from "../calls/keys.js";
+import { enumValue } from "../calls/labels.js";
 import { newRequestId } from "../calls/requests.js";
 import type { CallOptions } from "../calls/settings.js";
+import { withToken } from "../calls/temporary.js";
 import type { Client } from "../client.js";
 import { type EunoeError, malformed } from "../error.js";
 import * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
 import { ErasureReason, ErasureState } from "../generated/eunoe/erasure/v1/erasure_pb.js";
-import { byId } from "../input.js";
+import { agent, byId, visitor } from "../input.js";
+import type { Chunks } from "../services/answer.js";
 import { warn } from "../warn.js";
-import { type ConversationEvents, type ConversationView, Handlers, notify } from "./events.js";
+import { type ConversationEvents, Handlers, type LiveView, notify } from "./events.js";
 import { Feed, type FeedEvent } from "./feed.js";
 import { fold } from "./fold.js";
 import { Follower, type FollowOptions } from "./follow.js";
 import type { ConnectionState, Hub } from "./hub.js";
-import type { ConversationOptions } from "./open.js";
+import { type ConversationOptions, findOrCreate } from "./open.js";
 import {
   iso,
   type Label,
@@ -24,8 +27,18 @@ import {
   type PlainMessage,
   plainMessage,
 } from "./plain.js";
-import { type AnnotationDraft, type Draft, draftOf, Sender } from "./sender.js";
+import {
+  type Edit,
+  editFields,
+  type MessageOrId,
+  nameOf,
+  type PlainEditAck,
+  plainEditAck,
+  type RedactionLabel,
+} from "./revise.js";
+import { type Address, type AnnotationDraft, type AnswerOptions, type Draft, draftOf, Sender } from "./sender.js";
 import { Timeline } from "./timeline.js";
+import { Typist } from "./typist.js";
 
 const EVENTS = ["message", "annotation", "change", "reset", "typing", "closed", "view", "connection", "error"];
 
@@ -46,10 +59,11 @@ export interface PlainErasure {
 
 /** The result of `client.conversation`. */
 export class OpenConversation {
-  readonly id: string;
+  /** With `deferCreation`, it is empty until the first `send` has created the conversation. */
+  readonly id: string = "";
   /** The title when the conversation was opened. */
-  readonly title: string;
-  readonly [OPENED_AT]: number;
+  readonly title: string = "";
+  readonly [OPENED_AT]: number = 0;
   readonly #client: Client;
   readonly #sender: Sender;
   readonly #followers = new Set<Follower>();
@@ -59,11 +73,17 @@ export class OpenConversation {
   readonly #author: pb.Participant | undefined;
   /** The person who opened it, unless it has an `author`. */
   readonly #person: Person | undefined;
-  readonly #visitors: string[];
+  readonly #settings: ConversationOptions;
+  /** The participants when the conversation was opened. */
+  #participants: pb.Participant[];
+  readonly #typist = new Typist((active, signal) => {
+    const notice = { conversationId: this.id, participant: this.#self(), active };
+    return this.#client.chat.typing(notice, this.#bind({ signal }));
+  });
   readonly #erasureRequestId = newRequestId();
   readonly #hub: Hub;
   readonly #handlers = {
-    view: new Handlers<ConversationView>(),
+    view: new Handlers<LiveView>(),
     connection: new Handlers<ConnectionState>(),
     error: new Handlers<EunoeError>(),
   };
@@ -71,19 +91,24 @@ export class OpenConversation {
   #feed: Feed | undefined;
   #timeline: Timeline | undefined;
 
-  constructor(client: Client, hub: Hub, stored: pb.Conversation, settings: ConversationOptions, opener?: Person) {
+  /** Without `stored`, the first message creates the conversation. */
+  constructor(
+    client: Client,
+    hub: Hub,
+    stored: pb.Conversation | undefined,
+    settings: ConversationOptions,
+    opener?: Person,
+  ) {
     const { purpose, author } = settings;
-    this.id = stored.id;
-    this.title = stored.title;
-    this[OPENED_AT] = Number(stored.headSeq);
+    this.#settings = { ...settings };
     this.#client = client;
-    this.#sender = new Sender(hub.pool, client.chat, { conversationId: stored.id, purpose, author });
+    this.#sender = new Sender(hub.pool, client.chat, (options) => this.#locate(options));
     this.#hub = hub;
     this.#person = author === undefined ? opener : undefined;
-    this.#target = { conversation: byId(stored.id), purpose };
+    this.#target = { conversation: byId(""), purpose };
     this.#author = author;
-    const people = author?.kind === pb.ParticipantKind.VISITOR ? [author] : stored.participants;
-    this.#visitors = people.filter(({ kind }) => kind === pb.ParticipantKind.VISITOR).map((it) => it.subject);
+    this.#participants = [visitor(subOf(opener) ?? "")];
+    if (stored) this.#adopt(stored);
   }
 
   /** The state of the stream of events. It is `stopped` while no handler needs one. */
@@ -97,7 +122,39 @@ export class OpenConversation {
    */
   async send(message: string | Draft | PlainMessage, options?: CallOptions): Promise<PlainAck> {
     checkAppendOptions(options);
+    this.#typist.noteMessage();
     return this.#sender.send(draftOf(message), this.#bind(options));
+  }
+
+  /**
+   * Shows the text of a bot, who must be the `author`, as drafts while it arrives, and then appends all of it as one
+   * message. If `chunks` fails or has no text, the call is cancelled or a node refuses a draft for good, it stores
+   * nothing and throws.
+   */
+  async streamAnswer(chunks: Chunks, settings: AnswerOptions = {}, options?: CallOptions): Promise<PlainAck> {
+    checkAppendOptions(options);
+    return this.#sender.answer(this.#address(), chunks, settings, this.#bind(options));
+  }
+
+  /**
+   * Replaces all content of the author's message. Given the message instead of its id, it fails with `EDITS_DIFFER`
+   * if that has been edited since.
+   */
+  async edit(message: MessageOrId, content: string | Edit, options?: CallOptions): Promise<PlainEditAck> {
+    const request = { ...this.#target, author: this.#author, ...editFields(message, content) };
+    return plainEditAck(await this.#client.chat.editMessage(request, this.#bind(options)));
+  }
+
+  /** Deletes the content of a message, which keeps its place. A person's token deletes only their own. */
+  async redact(message: MessageOrId, reason: RedactionLabel = "withdrawn", options?: CallOptions): Promise<void> {
+    const fields = { message: nameOf(message), reason: enumValue(pb.RedactionReasonSchema, reason, "reason") };
+    await this.#client.chat.redactMessage({ ...this.#target, ...fields }, this.#bind(options));
+    this.#feed?.poll();
+  }
+
+  /** Tells the others that the author is typing, or has stopped. Call it at each keystroke. It never fails. */
+  typing(active = true): void {
+    if (this.id !== "") this.#typist.note(active);
   }
 
   /**
@@ -106,6 +163,7 @@ export class OpenConversation {
    */
   async annotate(messageId: string, annotation: AnnotationDraft, options?: CallOptions): Promise<PlainAck> {
     checkAppendOptions(options);
+    if (this.id === "") throw malformed("the conversation has no message yet", "messageId");
     const ack = await this.#sender.annotate(messageId, annotation, this.#bind(options));
     this.#feed?.poll();
     return ack;
@@ -137,16 +195,13 @@ export class OpenConversation {
     if (signal?.aborted) return;
     const follower = new Follower(this.#runningFeed(), afterSeq);
     const stop = (): void => follower.stop();
-    const removers = [
-      this.on("error", (error) => error.retryable || follower.stop(error)),
-      this.on("connection", (state) => state === "stopped" && stop()),
-    ];
+    const remove = this.on("error", (error) => error.retryable || follower.stop(error));
     this.#followers.add(follower);
     signal?.addEventListener("abort", stop);
     try {
       yield* follower.messages();
     } finally {
-      for (const remove of removers) remove();
+      remove();
       this.#followers.delete(follower);
       signal?.removeEventListener("abort", stop);
     }
@@ -159,7 +214,7 @@ export class OpenConversation {
   ): () => void {
     const name: keyof ConversationEvents = event;
     if (!EVENTS.includes(name)) throw malformed(`the event must be one of ${EVENTS.join(", ")}`);
-    if (name === "view") return this.#watch(handler as (view: ConversationView) => void);
+    if (name === "view") return this.#watch(handler as (view: LiveView) => void);
     if (name === "error" || name === "connection") return this.#handlers[name].add(handler as () => void);
     if (name !== "message" && name !== "annotation") return this.#runningFeed().on<FeedEvent>(name, handler as () => void);
     return this.#runningFeed().on("message", (message) => {
@@ -185,6 +240,7 @@ export class OpenConversation {
 
   /** Records that the author has read up to a message, by default the newest. */
   async markRead(seq = 0, options?: CallOptions): Promise<void> {
+    if (this.id === "") return;
     const request = { ...this.#target, subject: this.#author?.subject, seq: BigInt(seq) };
     await this.#client.desk.markRead(request, this.#bind(options));
   }
@@ -201,6 +257,7 @@ export class OpenConversation {
   /** Closes the conversation permanently and for everyone, after the messages that wait to be sent. */
   async closeConversation(options?: CallOptions): Promise<void> {
     await this.#sender.queue;
+    if (this.id === "") return;
     await this.#client.chat.closeConversation(this.#target, this.#bind(options));
   }
 
@@ -210,7 +267,9 @@ export class OpenConversation {
    */
   async erase(settings: { urgent?: boolean } = {}, options?: CallOptions): Promise<PlainErasure> {
     checkKeys({ name: "the erasure's options", keys: ["urgent"] }, settings);
-    const [subject, ...others] = this.#visitors;
+    const people = this.#author?.kind === pb.ParticipantKind.VISITOR ? [this.#author] : this.#participants;
+    const visitors = people.filter(({ kind }) => kind === pb.ParticipantKind.VISITOR);
+    const [subject, ...others] = visitors.map((it) => it.subject);
     if (!subject || others.length > 0) {
       throw malformed("the conversation does not name exactly one visitor; open it with one as author", "author");
     }
@@ -230,12 +289,41 @@ export class OpenConversation {
     };
   }
 
+  #adopt({ id, title, headSeq, participants }: pb.Conversation): void {
+    Object.assign(this, { id, title, [OPENED_AT]: Number(headSeq) });
+    this.#target.conversation = byId(id);
+    this.#participants = participants;
+  }
+
+  #address(): Address {
+    return { conversationId: this.id, purpose: this.#target.purpose, author: this.#author };
+  }
+
+  /** The sender makes one such call at a time. */
+  async #locate(options: CallOptions): Promise<Address> {
+    if (this.id !== "") return this.#address();
+    this.#adopt(await withToken(this.#hub.pool, () => findOrCreate(this.#client, this.#settings, options), options));
+    if (this.#feed?.isStopped === false) {
+      this.#feed.onConnection("connecting");
+      this.#feed.poll();
+    }
+    return this.#address();
+  }
+
+  /** Only an agent's token can open a conversation before its person takes part. */
+  #self(): pb.Participant | undefined {
+    const subject = subOf(this.#person);
+    if (subject === undefined) return this.#author;
+    return this.#participants.find((it) => it.subject === subject) ?? agent(subject);
+  }
+
   #bind(options: CallOptions | undefined): CallOptions {
     return this.#person === undefined ? acting(options) : acting(options, new Actor(this.#person));
   }
 
   async #list(view: pb.ListMessagesRequest["view"], options?: CallOptions): Promise<PlainMessage[]> {
     const all: PlainMessage[] = [];
+    if (this.id === "") return all;
     const request = { ...this.#target, view, pageSize: 1_000 };
     for await (const message of this.#client.chat.messages(request, this.#bind(options))) all.push(this.#plain(message));
     return all;
@@ -259,16 +347,16 @@ export class OpenConversation {
     const report = { connection, error };
     const feed = new Feed(this.#hub, this.#client.chat, this.#target, this.#person, this.#plain, report);
     this.#feed = feed;
-    connection("connecting");
+    if (!feed.isWaiting) connection("connecting");
     return feed;
   }
 
-  #watch(handler: (view: ConversationView) => void): () => void {
+  #watch(handler: (view: LiveView) => void): () => void {
     const { view: handlers } = this.#handlers;
     const remove = handlers.add(handler);
     if (this.#timeline?.feed.isStopped !== false) {
       this.#timeline?.stop();
-      this.#timeline = new Timeline(this.#runningFeed(), (view) => handlers.emit(view));
+      this.#timeline = new Timeline(this.#runningFeed(), this.#self()?.subject, (view) => handlers.emit(view));
     }
     notify(handler, this.#timeline.view);
     return () => {

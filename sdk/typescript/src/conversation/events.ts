@@ -1,7 +1,7 @@
 // What a conversation object reports to its handlers.
 import type { EunoeError } from "../error.js";
 import type { ConnectionState } from "./hub.js";
-import type { PlainMessage, PlainParticipant } from "./plain.js";
+import type { PlainDraft, PlainMessage, PlainParticipant, PlainReadMarker } from "./plain.js";
 
 /** What a page shows of a conversation. Each change gives a new object. */
 export interface ConversationView {
@@ -13,8 +13,21 @@ export interface ConversationView {
   hasOlder: boolean;
 }
 
-export const LOADING: ConversationView = { state: "loading", messages: [], hasOlder: false };
-export const GONE: ConversationView = { state: "gone", messages: [], hasOlder: false };
+/** A view with what the participants are doing. */
+export interface LiveView extends ConversationView {
+  /** The answers that bots are writing. Each leaves in the view in which its message arrives. */
+  drafts: readonly PlainDraft[];
+  /** Who else is typing now. */
+  typing: readonly PlainParticipant[];
+  /** The highest marker of each participant who has one. */
+  readMarkers: readonly PlainReadMarker[];
+}
+
+const EMPTY = { messages: [], hasOlder: false, drafts: [], typing: [], readMarkers: [] };
+export const LOADING: LiveView = { state: "loading", ...EMPTY };
+export const GONE: LiveView = { state: "gone", ...EMPTY };
+/** The view of a conversation that its first message will create. */
+export const NOT_CREATED: LiveView = { state: "open", ...EMPTY };
 
 /** What the handler of each event gets. */
 export interface ConversationEvents {
@@ -30,7 +43,7 @@ export interface ConversationEvents {
   /** The conversation is closed, and none of the events above follows. */
   closed: undefined;
   /** The current view, and then each new one. It starts with the newest page, and applies all the events above. */
-  view: ConversationView;
+  view: LiveView;
   connection: ConnectionState;
   /** Events have stopped. If the error is `retryable`, they continue by themselves once they can. */
   error: EunoeError;

@@ -14,13 +14,23 @@ import { type PlainMessage, plainParticipant } from "./plain.js";
 /** A closed conversation has no subscription, but can still be annotated, redacted, erased or reopened. */
 const CLOSED_POLL_MS = 15_000;
 const UNREADABLE: readonly ErrorCode[] = ["NOT_FOUND", "PERMISSION_DENIED", "FAILED_PRECONDITION"];
+/** The resumed subscription reports what was erased or withheld, but it may be long in coming. */
+const FENCES = ["ERASED_MEANWHILE", "POLICY_CHANGED"];
 
 export type FeedEvent = "message" | "change" | "reset" | "typing" | "closed";
 
-/** `token` and `heartbeat` are only for the SDK's own handlers. */
+/** The further events are only for the SDK's own handlers. */
 interface FeedEvents extends Pick<ConversationEvents, FeedEvent> {
   token: TokenEvent;
   heartbeat: undefined;
+  /** A node sends drafts and read markers only while this has a handler. */
+  draft: pb.Draft;
+  readMarker: pb.ReadMarker;
+  /** A message of the subscription, also if no handler of `message` has caught up. */
+  arrival: PlainMessage;
+  resumed: undefined;
+  fenced: undefined;
+  stopped: undefined;
 }
 
 /** The settings of a handler. */
@@ -85,14 +95,27 @@ export class Feed implements Subscriber {
   constructor(
     private readonly hub: Hub,
     readonly chat: Chat,
+    /** It names no conversation until that is created. The feed then waits for `poll`. */
     readonly target: Subscriber["target"],
     readonly person: Person | undefined,
     private readonly plain: (message: pb.Message) => PlainMessage,
     private readonly report: { connection: (state: ConnectionState) => void; error: (error: EunoeError) => void },
-  ) {}
+  ) {
+    // The hub stops only its subscribers.
+    if (this.isWaiting) hub.pool.running.add(this.stop);
+  }
 
   get isStopped(): boolean {
     return this.#stopped.signal.aborted;
+  }
+
+  /** Whether the conversation has yet to be created. */
+  get isWaiting(): boolean {
+    return this.target.conversation.name.value === "";
+  }
+
+  get wantsNotices(): boolean {
+    return [...this.#listeners].some(({ event }) => event === "draft");
   }
 
   /** Returns a function that removes the handler. The feed stops with its last one. */
@@ -104,26 +127,31 @@ export class Feed implements Subscriber {
     const listener: Listener = { ...settings, event, handler, next: (settings.after ?? 0n) + 1n };
     if (this.isStopped) return () => undefined;
     this.#listeners.add(listener);
-    if (!settings.hasPage) this.hub.add(this);
+    if (!settings.hasPage) this.poll();
+    this.hub.renew(this);
     if (event === "message") this.#catchUp(listener, !settings.hasPage);
     return () => {
       this.#listeners.delete(listener);
       if (this.#listeners.size === 0) this.stop();
+      // A view removes its handlers one by one, and the feed usually stops with the last.
+      else queueMicrotask(() => this.hub.renew(this));
     };
   }
 
-  stop(): void {
+  readonly stop = (): void => {
     if (this.isStopped) return;
-    this.#listeners.clear();
     this.#stopped.abort();
+    this.#emit("stopped", undefined);
+    this.#listeners.clear();
     this.#start();
+    this.hub.pool.running.delete(this.stop);
     this.hub.remove(this);
     this.report.connection("stopped");
-  }
+  };
 
-  /** Asks for the news of a closed conversation before the next poll. */
+  /** Subscribes now, also if the conversation is closed and waits for its next check. */
   poll(): void {
-    if (!this.isStopped) this.hub.add(this);
+    if (!this.isStopped && !this.isWaiting) this.hub.add(this);
   }
 
   /** Repeats a read until it succeeds. Returns nothing once the feed has stopped. */
@@ -172,6 +200,14 @@ export class Feed implements Subscriber {
     }
   }
 
+  onResumed(): void {
+    this.#emit("resumed", undefined);
+  }
+
+  onInterrupted({ reason }: EunoeError): void {
+    if (FENCES.includes(reason)) this.#emit("fenced", undefined);
+  }
+
   onToken(event: TokenEvent): void {
     if (event === "forgotten") for (const meanwhile of this.#reads) meanwhile.isOutdated = true;
     this.#emit("token", event);
@@ -196,6 +232,8 @@ export class Feed implements Subscriber {
       this.#emit("reset", { cause: event.case });
     } else if (event.case === "typing") {
       this.#emit("typing", { participant: plainParticipant(event.value.participant), active: event.value.active });
+    } else if (event.case === "draft" || event.case === "readMarker") {
+      this.#emit(event.case, event.value);
     } else if (event.case === "closed") {
       this.hub.add(this, CLOSED_POLL_MS);
       void this.#close();
@@ -212,6 +250,7 @@ export class Feed implements Subscriber {
     const readers = this.#readers();
     const message = this.plain(stored);
     this.#head = stored.seq;
+    this.#emit("arrival", message);
     // A node reports no change of a message that it has yet to send, but a page may have had it before the change.
     const isChanged = message.edits > 0 || message.redaction !== undefined;
     if (isChanged && readers.some(({ next }) => next > stored.seq)) this.#emit("change", message);

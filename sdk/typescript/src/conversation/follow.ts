@@ -45,6 +45,7 @@ export class Follower {
       this.feed.on("reset", () => this.#read(), LASTING),
       this.feed.on("token", (event) => event === "forgotten" && this.#read(), LASTING),
       this.feed.on("closed", () => this.#close(), LASTING),
+      this.feed.on("stopped", () => this.stop(), LASTING),
     ];
     this.#read();
     try {

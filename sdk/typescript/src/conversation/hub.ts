@@ -29,11 +29,17 @@ export interface Subscriber {
   readonly target: { conversation: pb.ConversationName; purpose: string };
   /** If it is set, the subscriber ends when another person is signed in. */
   readonly person?: Person | undefined;
+  /** Whether it needs drafts and read markers. After a change, it must call `renew`. */
+  readonly wantsNotices?: boolean;
   /** After `closed`, it must call `remove` or `add`. */
   onEvent(event: pb.TailConversationResponse["event"]): void;
   onConnection(state: ConnectionState): void;
   /** Precedes the event with which the sequence numbers change. */
   onRenumbered?(): void;
+  /** Precedes the first event after an interruption, during which notices were lost. */
+  onResumed?(): void;
+  /** Its subscription has ended for a temporary reason, and will be resumed. */
+  onInterrupted?(error: EunoeError): void;
   onToken?(event: TokenEvent): void;
   /** Unless the error is `retryable`, the subscriber has been removed. */
   onError(error: EunoeError): void;
@@ -49,6 +55,8 @@ interface Entry {
   timer?: ReturnType<typeof setTimeout> | undefined;
   /** Whether it has had an event under that id. */
   isAnswered?: boolean;
+  /** Whether it has asked for notices under that id. */
+  hasNotices?: boolean;
   failures: number;
 }
 
@@ -100,8 +108,21 @@ export class Hub {
     if (entry === undefined) return;
     this.#entries.delete(subscriber);
     clearTimeout(entry.timer);
-    if (entry.id !== undefined && this.#subscribed.delete(entry.id)) this.#unsubscribed.push(entry.id);
+    this.#unsubscribe(entry);
     this.#update();
+  }
+
+  /** Subscribes again from the same position, if the subscriber now wants other events. */
+  renew(subscriber: Subscriber): void {
+    const entry = this.#entries.get(subscriber);
+    if (entry?.id === undefined || entry.hasNotices === subscriber.wantsNotices) return;
+    this.#unsubscribe(entry);
+    this.#update();
+  }
+
+  #unsubscribe(entry: Entry): void {
+    if (entry.id !== undefined && this.#subscribed.delete(entry.id)) this.#unsubscribed.push(entry.id);
+    entry.id = undefined;
   }
 
   #later(entry: Entry, delayMs: number, changesNode = false): void {
@@ -149,7 +170,7 @@ export class Hub {
       try {
         for (;;) {
           await this.#stream(call).catch((thrown: unknown) => {
-            if (!signal.aborted) for (const entry of this.#wanted()) this.#noteFailure(entry);
+            if (!signal.aborted) for (const entry of this.#wanted()) this.#noteFailure(entry, fromThrown(thrown));
             return call.recover(thrown);
           });
         }
@@ -234,7 +255,9 @@ export class Hub {
     entry.isAnswered = false;
     this.#subscribed.set(entry.id, entry);
     const start = entry.position === "" ? undefined : ({ case: "position", value: entry.position } as const);
-    return { id: entry.id, tail: { ...entry.subscriber.target, start } };
+    const { target, wantsNotices } = entry.subscriber;
+    entry.hasNotices = wantsNotices;
+    return { id: entry.id, tail: { ...target, start, drafts: wantsNotices, readMarkers: wantsNotices } };
   }
 
   #deliver({ id, outcome, leader }: pb.SubscriptionEvent, link: Link): void {
@@ -249,6 +272,7 @@ export class Hub {
       if (leader !== "" || !entry.isAnswered) {
         this.pool.learn(conversationIdOf(entry.subscriber.target), leader || link.address);
       }
+      if (!entry.isAnswered && entry.position !== "") entry.subscriber.onResumed?.();
       entry.isAnswered = true;
       entry.position = outcome.value.position || entry.position;
       entry.failures = 0;
@@ -259,11 +283,12 @@ export class Hub {
     const error = fromStatus(outcome.value);
     if (!isTemporary(this.pool, error)) return this.#report(entry, error);
     this.#later(entry, error.retryAfterMs ?? (entry.failures === 0 ? 0 : RETRY_MS), error.code === "UNAVAILABLE");
-    this.#noteFailure(entry);
+    this.#noteFailure(entry, error);
   }
 
-  #noteFailure(entry: Entry): void {
+  #noteFailure(entry: Entry, error: EunoeError): void {
     this.#guide = undefined;
+    entry.subscriber.onInterrupted?.(error);
     entry.subscriber.onConnection(++entry.failures > 2 ? "offline" : "connecting");
   }
 

@@ -10,7 +10,8 @@ import { byId, byRef } from "../input.js";
 import { type Consent, type ConsentFields, consentFields, onlyUndecided, recordChoices } from "./consent.js";
 import { entriesOf } from "./summaries.js";
 
-export const CONVERSATION_KEYS = ["purpose", "current", "ownName", "name", "id", "ref", "title", "notice", "consent", "author"];
+const NAMING_KEYS = ["current", "ownName", "name", "id", "ref"];
+export const CONVERSATION_KEYS = ["purpose", ...NAMING_KEYS, "deferCreation", "title", "notice", "consent", "author"];
 
 /** Marks options that are used without the person's action, so that their consent changes no decision. */
 export const UNPROMPTED = Symbol("unprompted");
@@ -21,6 +22,8 @@ export interface ConversationOptions {
   purpose: string;
   /** Opens the newest open conversation that is about the visitor, or creates one if they have none. */
   current?: boolean | undefined;
+  /** With `current`: creates no conversation before the first `send`. Until then, the view is open and empty. */
+  deferCreation?: boolean | undefined;
   /** Creates or opens the conversation with this name among the visitor's own. It is the same in every SDK. */
   ownName?: string | undefined;
   /**
@@ -78,6 +81,17 @@ export async function findOrCreate(
   }
 }
 
+/** Whether the conversation is left for the first message to create. */
+export async function isDeferred(
+  client: Client,
+  settings: ConversationOptions,
+  options: CallOptions,
+): Promise<boolean> {
+  checkSettings(settings);
+  if (!settings.deferCreation) return false;
+  return (await findCurrent(client, settings, options)).open === undefined;
+}
+
 export function checkSettings(settings: ConversationOptions): void {
   checkKeys({ name: "the conversation's options", keys: CONVERSATION_KEYS, isOfMessage: true }, settings);
   const { current, ownName, name, id, ref, notice, consent, author } = settings;
@@ -85,6 +99,7 @@ export function checkSettings(settings: ConversationOptions): void {
   if (given.length !== 1 || !given[0]) {
     throw malformed("a conversation needs exactly one of current, ownName, name, id and ref");
   }
+  if (settings.deferCreation && !current) throw malformed("needs the option current", "deferCreation");
   if (consent !== undefined && notice === undefined) throw malformed("a consent needs its notice", "notice");
   if (typeof author === "string") {
     throw malformed("must not be a string; use visitor(subject), agent(subject) or bot(subject)", "author");
@@ -121,7 +136,7 @@ async function create(opening: Opening, requestId: string | undefined): Promise<
 }
 
 /** Returns the visitor's newest open conversation if they have one, and otherwise the id of their newest. */
-export async function findCurrent(
+async function findCurrent(
   client: Client,
   { purpose, author }: ConversationOptions,
   options?: CallOptions,

@@ -77,6 +77,28 @@ export interface PlainMessage {
   annotation?: PlainAnnotation;
 }
 
+/** A bot's unfinished message. Show it, and never store it. */
+export interface PlainDraft {
+  /** The id that the finished message will have. */
+  id: string;
+  author: PlainParticipant;
+  /** The author's. */
+  subject: string;
+  /** The author's. */
+  kind: PlainParticipant["kind"];
+  /** The whole text so far. */
+  text: string;
+  private: boolean;
+  /** The message that it will reply to. */
+  parentId?: string;
+}
+
+/** The last message that a participant has read. */
+export interface PlainReadMarker {
+  participant: PlainParticipant;
+  seq: number;
+}
+
 /** Confirms that a message is stored. */
 export interface PlainAck {
   /** The message's id. */
@@ -127,6 +149,12 @@ function plainAnnotation({ name, value, author, seq, private: isPrivate }: pb.An
 
 function plainFile({ id, name, contentType, size }: pb.Attachment): PlainAttachment {
   return { id, name, contentType, size: Number(size) };
+}
+
+export function plainDraft(draft: pb.Draft): PlainDraft {
+  const { messageId: id, text, parentMessageId: parentId } = draft;
+  const author = plainParticipant(draft.author);
+  return { id, author, ...author, text, private: draft.private, ...(parentId && { parentId }) };
 }
 
 export function plainAck(ack: pb.Ack): PlainAck {

@@ -11,6 +11,7 @@ import { withToken } from "../calls/temporary.js";
 import { amend, EunoeError, malformed } from "../error.js";
 import { type Part, type Participant, PartSchema } from "../generated/eunoe/chat/v1/chat_pb.js";
 import { attachment, text } from "../input.js";
+import { type Chunks, streamAnswer } from "../services/answer.js";
 import type { Chat } from "../services/chat.js";
 import { warn } from "../warn.js";
 import { type PlainAck, plainAck, type PlainMessage, type PlainPart } from "./plain.js";
@@ -45,6 +46,19 @@ export interface AnnotationDraft extends Pick<Draft, "private" | "requestId"> {
   value: string;
 }
 
+/** The options of `streamAnswer`. */
+export interface AnswerOptions extends Pick<Draft, "private" | "parentId" | "requestId"> {
+  /** Up to 3 further people whom the answer is about. Erasing any of them makes it unreadable. */
+  about?: readonly string[] | undefined;
+}
+
+/** Where and as whom a message is stored. */
+export interface Address {
+  conversationId: string;
+  purpose: string;
+  author: Participant | undefined;
+}
+
 interface Outgoing extends Omit<Draft, "text" | "parts"> {
   parts: Part[];
   annotation?: { name: string; value: string };
@@ -64,19 +78,28 @@ export class Sender {
   constructor(
     private readonly pool: Pool,
     private readonly chat: Chat,
-    private readonly address: { conversationId: string; purpose: string; author: Participant | undefined },
+    /** Creates the conversation if it does not exist yet. */
+    private readonly locate: (options: CallOptions) => Promise<Address>,
   ) {}
 
   send(draft: Draft, options: CallOptions): Promise<PlainAck> {
     checkKeys({ name: "the message", keys: DRAFT_KEYS, isOfMessage: true }, draft);
-    if (typeof draft.text !== "string") throw malformed('a message needs a text, which may be ""', "text");
-    const { parts: given = [], files = [] } = draft;
-    if (!Array.isArray(given)) throw malformed("must be a list of parts", "parts");
-    const hasMore = given.length + files.length > 0;
-    const parts = [...(draft.text === "" && hasMore ? [] : [text(draft.text)]), ...given.map(partOf)];
+    const { files = [] } = draft;
+    const parts = partsOf(draft);
     const isBlank = ({ content }: Part): boolean => content.case === "text" && content.value.trim() === "";
     if (files.length === 0 && parts.every(isBlank)) warn("a message has nothing but blank text, and is stored anyway");
     return this.#enqueue({ ...draft, parts }, options);
+  }
+
+  /** The finished answer takes its place in the order of the calls when the chunks end. */
+  answer(address: Address, chunks: Chunks, settings: AnswerOptions, options: CallOptions): Promise<PlainAck> {
+    const keys = ["requestId", "about", "private", "parentId"];
+    checkKeys({ name: "the answer's options", keys, isOfMessage: true }, settings);
+    const { requestId, about, private: isPrivate, parentId } = settings;
+    const input = { ...address, requestId, about, private: isPrivate, parentMessageId: parentId };
+    return streamAnswer(this.pool, input, chunks, options, (message) =>
+      this.#enqueue({ parts: message.parts, requestId: message.requestId, private: isPrivate, parentId }, options),
+    );
   }
 
   annotate(parentId: string, draft: AnnotationDraft, options: CallOptions): Promise<PlainAck> {
@@ -103,9 +126,10 @@ export class Sender {
       const description = "an earlier message of this conversation failed; repeat that one first";
       throw new EunoeError({ code: "ABORTED", reason: "EARLIER_REFUSED", description, retryable: true, requestId });
     }
-    const { pool, chat, address } = this;
+    const { pool, chat } = this;
     const { parts, annotation, files = [], parentId: parentMessageId } = outgoing;
     try {
+      const address = await this.locate(options);
       for (const [number, file] of files.entries()) {
         const header = { ...address, requestId: `${requestId}/${String(number)}` };
         const id = await withToken(pool, () => chat.upload(header, file, options), options);
@@ -117,6 +141,15 @@ export class Sender {
       throw amend(fromThrown(thrown), { requestId });
     }
   }
+}
+
+/** Returns the parts of a message other than its files. */
+export function partsOf(draft: Pick<Draft, "text" | "parts" | "files">): Part[] {
+  if (typeof draft.text !== "string") throw malformed('a message needs a text, which may be ""', "text");
+  const { parts: given = [], files = [] } = draft;
+  if (!Array.isArray(given)) throw malformed("must be a list of parts", "parts");
+  const hasMore = given.length + files.length > 0;
+  return [...(draft.text === "" && hasMore ? [] : [text(draft.text)]), ...given.map(partOf)];
 }
 
 function partOf(part: DraftPart | undefined): Part {

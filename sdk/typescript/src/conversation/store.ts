@@ -4,7 +4,7 @@ import type { Pool } from "../calls/pool.js";
 import { newRequestId } from "../calls/requests.js";
 import type { TokenEvent } from "../calls/tokens.js";
 import { type Client, poolOf } from "../client.js";
-import type { EunoeError } from "../error.js";
+import { type EunoeError, malformed } from "../error.js";
 import { outboxOf, type PendingMessage } from "../hook/outbox.js";
 import { whoIsSignedIn } from "../hook/person.js";
 import { persist, RETRY_MS, sleep } from "../hook/retry.js";
@@ -12,15 +12,16 @@ import { Unclaimed } from "../hook/unclaimed.js";
 import { type Agreement, type LiveConversationOptions, STARTING, statusAfter, Visit } from "../hook/visit.js";
 import { warn } from "../warn.js";
 import type { OpenConversation } from "./conversation.js";
-import { type ConversationView, Handlers } from "./events.js";
+import { Handlers, type LiveView } from "./events.js";
 import type { ConnectionState } from "./hub.js";
 import type { PlainMessage } from "./plain.js";
+import type { Edit, MessageOrId, PlainEditAck } from "./revise.js";
 import { type Draft, draftOf } from "./sender.js";
 
 let hasWarnedOfConsent = false;
 
 /** The result of `useConversation`. */
-export interface LiveConversation extends ConversationView {
+export interface LiveConversation extends LiveView {
   /** The conversation object, once it is open. */
   conversation: OpenConversation | undefined;
   connection: ConnectionState;
@@ -34,6 +35,12 @@ export interface LiveConversation extends ConversationView {
   /** Removes the failed message. */
   discard: () => void;
   loadOlder: () => Promise<void>;
+  /** Tells the others that the person is typing, or has stopped. Call it at each keystroke. */
+  setTyping: (active?: boolean) => void;
+  /** Edits the person's own message. It fails with `EDITS_DIFFER` after an edit that was not shown. */
+  edit: (message: MessageOrId, content: string | Edit) => Promise<PlainEditAck>;
+  /** Deletes the content of the person's own message. */
+  redact: (message: MessageOrId) => Promise<void>;
   /**
    * Opens the conversation again, for whoever is signed in. With `current`, that starts a new one after it has ended.
    * It first records a consent that the person has just given, even after a withdrawal.
@@ -70,6 +77,12 @@ export class Store {
     retry: () => this.#visit?.outbox.retry(),
     discard: () => this.#visit?.outbox.discard(),
     loadOlder: async () => (this.#state.hasOlder ? this.#state.conversation?.loadOlder() : undefined),
+    setTyping: (active) => this.#state.conversation?.typing(active),
+    edit: async (message, content) => {
+      const shown = this.#state.messages.find(({ id }) => id === message);
+      return this.#opened().edit(shown ?? message, content);
+    },
+    redact: async (message) => this.#opened().redact(message),
     reopen: (argument?: Partial<Agreement> | null) => {
       if (this.#wasMounted && this.#subscribers.size === 0) return;
       // A click's event has no consent.
@@ -107,6 +120,12 @@ export class Store {
       if (this.#subscribers.size === 0) this.#unmount();
     };
   };
+
+  #opened(): OpenConversation {
+    const { conversation } = this.#state;
+    if (conversation === undefined) throw malformed("the conversation is not open");
+    return conversation;
+  }
 
   #unmount(): void {
     this.#pool?.tokens?.watchers.delete(this.#onPerson);

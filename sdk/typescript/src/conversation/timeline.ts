@@ -1,12 +1,14 @@
 // Keeps the view of a conversation current, and deletes the content that Eunoe no longer serves.
 import type { CallOptions } from "../calls/settings.js";
 import type { TokenEvent } from "../calls/tokens.js";
-import { ContentState, ConversationState } from "../generated/eunoe/chat/v1/chat_pb.js";
+import { ContentState, ConversationState, type Draft, type ReadMarker } from "../generated/eunoe/chat/v1/chat_pb.js";
+import { Activity } from "./activity.js";
 import { readBackward } from "./backward.js";
-import { type ConversationView, GONE, LOADING } from "./events.js";
+import { GONE, type LiveView, LOADING, NOT_CREATED } from "./events.js";
 import type { Feed } from "./feed.js";
 import { fold } from "./fold.js";
-import type { PlainMessage } from "./plain.js";
+import { advance } from "./markers.js";
+import { plainDraft, type PlainMessage, type PlainParticipant, type PlainReadMarker } from "./plain.js";
 
 const PAGE_SIZE = 50;
 /** The most messages that are read again after a reset. */
@@ -16,11 +18,15 @@ const OUTDATED_MS = 1_000;
 const LASTING = { outlastsClosing: true };
 
 export class Timeline {
-  view = LOADING;
+  view: LiveView;
   /** The messages without a gap, annotations included. */
   #rows: readonly PlainMessage[] = [];
   readonly #removers: (() => void)[];
   #removeReader: (() => void) | undefined;
+  readonly #activity: Activity;
+  #markers: readonly PlainReadMarker[] = [];
+  /** Whether the view is loaded and not outdated. Otherwise a draft's message may be missing, so notices wait. */
+  #isCurrent = false;
   /** Counts the resets, each of which outdates the reads in progress. */
   #resets = 0;
   /** Runs while the view is outdated. */
@@ -36,14 +42,25 @@ export class Timeline {
 
   constructor(
     readonly feed: Feed,
-    private readonly show: (view: ConversationView) => void,
+    /** The reader's reference. */
+    self: string | undefined,
+    private readonly show: (view: LiveView) => void,
   ) {
+    this.view = feed.isWaiting ? NOT_CREATED : LOADING;
+    this.#activity = new Activity(self, () => this.#showNotices());
     this.#removers = [
       feed.on("change", (changed) => this.#set({}, this.#rows.map((it) => (it.id === changed.id ? changed : it))), LASTING),
       feed.on("reset", ({ cause }) => this.#reset(cause === "gone"), LASTING),
       feed.on("token", (event) => this.#onToken(event), LASTING),
       feed.on("closed", () => this.#close(), LASTING),
       feed.on("heartbeat", () => void this.#noticeReopening(), LASTING),
+      feed.on("draft", (draft) => this.#onDraft(draft), LASTING),
+      feed.on("typing", ({ participant, active }) => this.#onTyping(participant, active), LASTING),
+      feed.on("arrival", (message) => this.#isCurrent || this.#activity.onMessage(message), LASTING),
+      feed.on("readMarker", (marker) => this.#advance([marker]), LASTING),
+      feed.on("resumed", () => void this.#readMarkers(), LASTING),
+      feed.on("fenced", () => this.#dropActivity(), LASTING),
+      feed.on("stopped", () => this.#dropActivity(), LASTING),
     ];
     this.#loading = this.#load();
   }
@@ -52,6 +69,7 @@ export class Timeline {
     this.#resets++;
     this.#isStopped = true;
     clearTimeout(this.#outdated);
+    this.#activity.clear();
     for (const remove of [this.#removeReader, ...this.#removers]) remove?.();
   }
 
@@ -92,6 +110,7 @@ export class Timeline {
     const found = await feed.persist(orDrop((options) => feed.chat.getConversation(feed.target, options)));
     if (found === undefined || resets !== this.#resets) return;
     if (found.conversation?.contentState !== ContentState.OK) return this.#replace(GONE, []);
+    this.#advance(found.conversation.readMarkers);
     if (closings === this.#closings) this.#isClosed = found.conversation.state !== ConversationState.OPEN;
     await feed.read(
       orDrop((options) => readBackward(feed, this.#count, undefined, options)),
@@ -99,6 +118,8 @@ export class Timeline {
         if (resets !== this.#resets) return;
         const listening = { ...LASTING, after: headSeq, hasPage: true };
         this.#removeReader = feed.on("message", (message) => this.#append(message), listening);
+        this.#isCurrent = true;
+        this.#activity.onPage(newest);
         this.#replace({ state: this.#isClosed ? "closed" : "open", hasOlder: hasMore }, newest.reverse());
       },
     );
@@ -107,13 +128,59 @@ export class Timeline {
   #append(message: PlainMessage): void {
     // A closed conversation accepts annotations.
     this.#isClosed &&= message.annotation !== undefined;
+    this.#activity.onMessage(message);
     this.#set({ state: this.#isClosed ? "closed" : "open" }, [...this.#rows, message]);
+  }
+
+  #onDraft(draft: Draft): void {
+    if (this.#rows.some(({ id }) => id === draft.messageId)) return;
+    this.#activity.onDraft(plainDraft(draft), draft.number);
+    this.#showNotices();
+  }
+
+  #onTyping(participant: PlainParticipant, active: boolean): void {
+    this.#activity.onTyping(participant, active);
+    this.#showNotices();
+  }
+
+  #advance(markers: readonly ReadMarker[]): void {
+    this.#markers = advance(this.#markers, markers);
+    this.#showNotices();
+  }
+
+  /** Leaves out a closed conversation, whose subscription is resumed for each check. */
+  async #readMarkers(): Promise<void> {
+    if (this.#isClosed) return;
+    const { feed } = this;
+    const resets = this.#resets;
+    const found = await feed.persist(async (options) =>
+      resets === this.#resets ? feed.chat.getConversation(feed.target, options) : undefined,
+    );
+    if (resets === this.#resets) this.#advance(found?.conversation?.readMarkers ?? []);
+  }
+
+  #dropActivity(): void {
+    this.#activity.clear();
+    this.#showNotices();
+  }
+
+  #notices(): Pick<LiveView, "drafts" | "typing" | "readMarkers"> {
+    const { drafts, typing } = this.#activity;
+    return { drafts, typing, readMarkers: this.#markers };
+  }
+
+  #showNotices(): void {
+    const { drafts, typing, readMarkers } = this.#notices();
+    const { view } = this;
+    const isShown = drafts === view.drafts && typing === view.typing && readMarkers === view.readMarkers;
+    if (this.#isCurrent && !isShown && !this.#isStopped) this.#set({});
   }
 
   /** The event does not name the content, so this reads all of it again. */
   #reset(isGone: boolean): void {
     this.#outdate();
     if (isGone) return this.#replace(GONE, []);
+    if (this.view.drafts.length + this.view.typing.length > 0) this.#set({ drafts: [], typing: [] });
     if (this.view.state !== "loading") this.#outdated ??= setTimeout(() => this.#replace(LOADING, []), OUTDATED_MS);
     this.#loading = this.#load();
   }
@@ -128,6 +195,9 @@ export class Timeline {
   /** Stops adding to the view, and notes how much of it to read again. */
   #outdate(): void {
     this.#resets++;
+    this.#isCurrent = false;
+    this.#activity.clear();
+    this.#markers = [];
     this.#removeReader?.();
     this.#count = Math.min(RELOAD_MAX, Math.max(this.#count, this.view.messages.length));
   }
@@ -137,6 +207,7 @@ export class Timeline {
     if (!this.#isClosed) return;
     const { feed } = this;
     const closings = this.#closings;
+    const resets = this.#resets;
     const isCurrent = (): boolean => closings === this.#closings && !this.#isStopped;
     // The event `closed` often arrives with the heartbeat, and saves the read.
     const found = await feed.persist(async (options) =>
@@ -145,22 +216,25 @@ export class Timeline {
     if (found?.conversation?.state !== ConversationState.OPEN || !isCurrent()) return;
     this.#isClosed = false;
     if (this.view.state === "closed") this.#set({ state: "open" });
+    if (resets === this.#resets) this.#advance(found.conversation.readMarkers);
   }
 
   #close(): void {
     this.#closings++;
     this.#isClosed = true;
+    this.#activity.clear();
     if (this.view.state === "open") this.#set({ state: "closed" });
   }
 
-  #replace(change: Partial<ConversationView>, rows: readonly PlainMessage[]): void {
+  #replace(change: Partial<LiveView>, rows: readonly PlainMessage[]): void {
     clearTimeout(this.#outdated);
     this.#outdated = undefined;
     this.#set(change, rows);
   }
 
-  #set(change: Partial<ConversationView>, rows?: readonly PlainMessage[]): void {
+  #set(change: Partial<LiveView>, rows?: readonly PlainMessage[]): void {
     this.#rows = rows ?? this.#rows;
-    this.show((this.view = { ...this.view, ...change, ...(rows && { messages: fold(rows) }) }));
+    const notices = this.#isCurrent && this.#notices();
+    this.show((this.view = { ...this.view, ...change, ...notices, ...(rows && { messages: fold(rows) }) }));
   }
 }

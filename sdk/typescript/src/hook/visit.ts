@@ -5,20 +5,16 @@ import { withToken } from "../calls/temporary.js";
 import { type Client, poolOf } from "../client.js";
 import { type Consent, giveConsent } from "../conversation/consent.js";
 import type { OpenConversation } from "../conversation/conversation.js";
-import { type ConversationView, GONE, LOADING } from "../conversation/events.js";
+import { GONE, type LiveView, LOADING, NOT_CREATED } from "../conversation/events.js";
 import type { ConnectionState } from "../conversation/hub.js";
-import { checkSettings, type ConversationOptions, findCurrent, UNPROMPTED } from "../conversation/open.js";
-import { type EunoeError, malformed } from "../error.js";
+import { checkSettings, type ConversationOptions, isDeferred, UNPROMPTED } from "../conversation/open.js";
+import type { EunoeError } from "../error.js";
 import { warn } from "../warn.js";
 import { type Outbox, outboxOf, type Reader } from "./outbox.js";
 import { persist } from "./retry.js";
 
-const NOT_CREATED: ConversationView = { state: "open", messages: [], hasOlder: false };
-
 /** The options of `useConversation`. */
 export interface LiveConversationOptions extends ConversationOptions {
-  /** With `current`: creates no conversation before the first `send`. Until then, the view is open and empty. */
-  deferCreation?: boolean | undefined;
   /** @deprecated Pass it to `reopen` when the person agrees. Here, it covers only purposes without a decision. */
   consent?: Consent | undefined;
 }
@@ -33,7 +29,7 @@ export interface Agreement {
 /** How the hook is doing, apart from its messages. */
 export interface Status {
   conversation: OpenConversation | undefined;
-  view: ConversationView;
+  view: LiveView;
   connection: ConnectionState;
   error: EunoeError | undefined;
 }
@@ -97,12 +93,11 @@ export class Visit implements Reader, Status {
   async #attempt(): Promise<void> {
     const { client, outbox } = this;
     const { deferCreation, consent, ...settings } = this.settings;
-    checkSettings({ ...settings, consent });
-    if (deferCreation && !settings.current) throw malformed("needs the option current", "deferCreation");
+    checkSettings(this.settings);
     if (this.#agreement) await this.#record(this.#agreement);
     if (deferCreation && !outbox.hasWork) {
-      const { open } = await this.#call(() => findCurrent(client, settings, outbox.options));
-      if (open === undefined && !outbox.hasWork) {
+      const isMissing = await this.#call(() => isDeferred(client, this.settings, outbox.options));
+      if (isMissing && !outbox.hasWork) {
         this.#isDeferred = true;
         return this.#set({ view: NOT_CREATED, connection: "stopped" });
       }

@@ -10,10 +10,11 @@ import { unary } from "../calls/unary.js";
 import { type EunoeError, present } from "../error.js";
 import * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
 import { type Items, items } from "../pages.js";
+import { type AnswerInput, type Chunks, streamAnswer } from "./answer.js";
 import { download, upload } from "./attachments.js";
 import { appendBatch } from "./batch.js";
 import { openTail } from "./tail.js";
-import { requireFields, requireParents } from "./versions.js";
+import { requireExpectedEdits, requireFields, requireParents } from "./versions.js";
 
 const REPLACED = [
   "appendMessage",
@@ -34,6 +35,11 @@ export interface Chat extends Service<typeof pb.ChatService, (typeof REPLACED)[n
   ): Promise<pb.Conversation>;
   /** Appends one message. A private note is never sent to a cluster that would make it public. */
   append(message: Init<typeof pb.MessageInputSchema>, options?: CallOptions): Promise<pb.Ack>;
+  /**
+   * Shows a bot's text as drafts while it arrives, and then appends all of it as one message. If `chunks` fails or has
+   * no text, the call is cancelled or a node refuses a draft for good, it stores nothing and throws.
+   */
+  streamAnswer(message: AnswerInput, chunks: Chunks, options?: CallOptions): Promise<pb.Ack>;
   /**
    * Appends any number of messages, and returns an ack or an error for each. After a message is rejected, the
    * later ones of its conversation fail too, so that repeating them cannot reorder it.
@@ -73,19 +79,31 @@ export function bindChat(pool: Pool): Chat {
     const plan = { conversationId: name?.case === "id" ? name.value : undefined };
     return (await unary(pool, pb.ChatService.method.listMessages, request, options, plan)).response;
   };
+  const append: Chat["append"] = async (init, given) => {
+    const options = acting(given);
+    checkAppendOptions(options);
+    const message = prepare(pb.MessageInputSchema, init, pool.tenant);
+    await requireFields(pool, [message], options);
+    const plan = { conversationId: message.conversationId, requestId: message.requestId };
+    const { response } = await unary(pool, pb.ChatService.method.appendMessage, { message }, options, plan);
+    return present(response.ack);
+  };
   return {
     ...rpcs,
     listMessages,
+    append,
     create: async (request, options) =>
       present((await rpcs.createConversation(request, options)).conversation),
-    async append(init, given) {
+    async streamAnswer(init, chunks, given) {
       const options = acting(given);
       checkAppendOptions(options);
-      const message = prepare(pb.MessageInputSchema, init, pool.tenant);
-      await requireFields(pool, [message], options);
-      const plan = { conversationId: message.conversationId, requestId: message.requestId };
-      const { response } = await unary(pool, pb.ChatService.method.appendMessage, { message }, options, plan);
-      return present(response.ack);
+      return streamAnswer(pool, init, chunks, options, (message) => append(message, options));
+    },
+    async editMessage(init, given) {
+      const options = acting(given);
+      const request = prepare(pb.EditMessageRequestSchema, init, pool.tenant);
+      if (request.expectedEdits !== undefined) await requireExpectedEdits(pool, options);
+      return rpcs.editMessage(request, options);
     },
     async appendMany(inits, given) {
       const options = acting(given);

@@ -10,8 +10,17 @@ import { DeskService } from "../generated/eunoe/desk/v1/desk_pb.js";
 
 const NOTES_VERSION = 7;
 const PARENTS_VERSION = 17;
+const EXPECTED_EDITS_VERSION = 18;
 /** The version of a cluster never decreases, so one confirmation is enough. */
-const [withNotes, withParents] = [new WeakSet<Pool>(), new WeakSet<Pool>()];
+const confirmed = new WeakMap<Pool, number>();
+
+function isConfirmed(pool: Pool, version: number): boolean {
+  return (confirmed.get(pool) ?? 0) >= version;
+}
+
+function confirm(pool: Pool, version: number): void {
+  if (!isConfirmed(pool, version)) confirmed.set(pool, version);
+}
 
 /** Fails unless the cluster stores all fields of `messages`. */
 export async function requireFields(pool: Pool, messages: MessageInput[], options?: CallOptions): Promise<void> {
@@ -19,9 +28,19 @@ export async function requireFields(pool: Pool, messages: MessageInput[], option
   await requireNotes(pool, messages, options);
 }
 
-/** Fails unless the cluster has replies and annotations. Every role may ask. */
-export async function requireParents(pool: Pool, options?: CallOptions): Promise<void> {
-  if (withParents.has(pool)) return;
+/** Fails unless the cluster has replies and annotations. */
+export function requireParents(pool: Pool, options?: CallOptions): Promise<void> {
+  return requireVersion(pool, PARENTS_VERSION, "has no replies or annotations", options);
+}
+
+/** Fails unless every node compares the number of edits. */
+export function requireExpectedEdits(pool: Pool, options?: CallOptions): Promise<void> {
+  return requireVersion(pool, EXPECTED_EDITS_VERSION, "cannot compare the number of edits", options);
+}
+
+/** Every role may ask. */
+async function requireVersion(pool: Pool, needed: number, lack: string, options?: CallOptions): Promise<void> {
+  if (isConfirmed(pool, needed)) return;
   let version = 0;
   try {
     version = (await unary(pool, ClusterService.method.describeCaller, {}, options)).response.clusterVersion;
@@ -29,16 +48,16 @@ export async function requireParents(pool: Pool, options?: CallOptions): Promise
     const error = fromThrown(thrown);
     if (error.reason !== "UNIMPLEMENTED") throw amend(error, { outcome: "no_effect" });
   }
-  if (version < PARENTS_VERSION) {
-    const description = "the cluster has no replies or annotations until it is fully upgraded";
+  if (version < needed) {
+    const description = `the cluster ${lack} until it is fully upgraded`;
     throw new EunoeError({ code: "FAILED_PRECONDITION", reason: "UPGRADE_UNDER_WAY", description });
   }
-  for (const confirmed of [withNotes, withParents]) confirmed.add(pool);
+  confirm(pool, version);
 }
 
 async function requireNotes(pool: Pool, messages: MessageInput[], options?: CallOptions): Promise<void> {
   const first = messages.find((message) => message.private || message.time !== undefined);
-  if (first === undefined || withNotes.has(pool)) return;
+  if (first === undefined || isConfirmed(pool, NOTES_VERSION)) return;
   let isSupported;
   try {
     isSupported = (await byStatus(pool, options)) ?? (await byInbox(pool, first.purpose, options));
@@ -51,7 +70,7 @@ async function requireNotes(pool: Pool, messages: MessageInput[], options?: Call
     const description = "the cluster cannot store private notes or times until it is fully upgraded";
     throw new EunoeError({ code: "FAILED_PRECONDITION", reason: "UPGRADE_UNDER_WAY", description });
   }
-  withNotes.add(pool);
+  confirm(pool, NOTES_VERSION);
 }
 
 /** Returns `undefined` if the caller may not read the status. */

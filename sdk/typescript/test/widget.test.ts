@@ -1,0 +1,101 @@
+// Typing, read markers and creation at the first message, against a real node.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import * as sdk from "../src/node.js";
+import { collect, cuttable, failure } from "./cluster.js";
+import { isSettled, mount } from "./mounted.js";
+import { agent, asVisitor, connectPage, platform, purpose, take, texts, tokenOf, watch } from "./shop.js";
+
+const deferred = { purpose, current: true, deferCreation: true };
+const chatsOf = (subject: string) => collect(platform.summaries({ purpose, subject }));
+
+test("typing is throttled, has no echo, and ends with the typist's message or their word", async () => {
+  let notices = 0;
+  const client = await connectPage(tokenOf("v/types"), (method, pass) => {
+    notices += Number(method === "Typing");
+    return pass();
+  });
+  const page = mount(client, { purpose, current: true });
+  const { conversation, setTyping, send } = await page.until(isSettled);
+  const desk = await agent.conversation({ purpose, id: conversation!.id });
+  const atDesk = watch(desk);
+  await atDesk(({ state }) => state === "open");
+  const echo = take(conversation!, "typing", 1);
+  for (let key = 0; key < 20; key++) setTyping();
+  const visitor = { subject: "v/types", kind: "visitor" };
+  assert.deepEqual([(await atDesk(({ typing }) => typing.length > 0)).typing, notices], [[visitor], 1]);
+  await echo;
+  assert.deepEqual(page.states.flatMap(({ typing }) => typing), []);
+  send("Hi");
+  assert.deepEqual((await atDesk(({ messages }) => messages.length === 1)).typing, []);
+  setTyping();
+  await atDesk(({ typing }) => typing.length === 1);
+  assert.equal(notices, 2);
+
+  desk.typing();
+  const { typing } = await page.until((it) => it.typing.length > 0);
+  assert.deepEqual(typing, [{ subject: "agent/1", kind: "agent" }]);
+  const ended = take(conversation!, "typing", 1);
+  desk.typing(false);
+  await ended;
+  assert.deepEqual(page.get().typing, []);
+});
+
+test("read markers come from the first read, from events, and from a read after a lost connection", async () => {
+  const chat = await asVisitor("v/reads");
+  for (const text of ["1", "2", "3"]) await chat.send(text);
+  const desk = await agent.conversation({ purpose, id: chat.id });
+  await desk.markRead(1);
+  const cut = new AbortController();
+  const client = await connectPage(tokenOf("v/reads"), async (method, pass) => {
+    if (method !== "TailConversations") return pass();
+    if (!cut.signal.aborted) return cuttable(pass(), cut.signal);
+    await desk.markRead(3);
+    return pass();
+  });
+  const page = mount(client, { purpose, id: chat.id });
+  const readByAgent = ({ readMarkers }: sdk.LiveView) =>
+    readMarkers.filter(({ participant }) => participant.kind === "agent").map(({ seq }) => seq);
+  assert.deepEqual(readByAgent(await page.until(isSettled)), [1]);
+  await desk.markRead(2);
+  await page.until((it) => readByAgent(it)[0] === 2);
+  cut.abort();
+  assert.deepEqual(readByAgent(await page.until((it) => readByAgent(it)[0] === 3)), [3]);
+});
+
+test("a deferred conversation is created by its first message, and found afterwards", async () => {
+  const client = await connectPage(tokenOf("v/defers"));
+  const chat = await client.conversation({ ...deferred, title: "Anna" });
+  const states: string[] = [];
+  chat.on("view", ({ state }) => states.push(state));
+  const until = watch(chat);
+  const followed = chat.follow().next();
+  chat.typing();
+  await chat.markRead();
+  assert.deepEqual([chat.id, chat.connection, await chat.history()], ["", "stopped", []]);
+  assert.deepEqual(await chatsOf("v/defers"), []);
+
+  await Promise.all([chat.send("1"), chat.send("2")]);
+  assert.deepEqual(texts((await until(({ messages }) => messages.length === 2)).messages), ["1", "2"]);
+  assert.deepEqual([(await followed).value?.text, new Set(states), chat.title], ["1", new Set(["open"]), "Anna"]);
+  assert.deepEqual((await chatsOf("v/defers")).map(({ id }) => id), [chat.id]);
+  assert.equal((await client.conversation(deferred)).id, chat.id);
+});
+
+test("a failed creation is repeated with the message, and a loop that waits for one ends with its client", async () => {
+  let isDown = true;
+  const client = await connectPage(tokenOf("v/fails"), (method, pass) =>
+    isDown && method === "CreateConversation" ? Promise.resolve(new Response("", { status: 403 })) : pass(),
+  );
+  const chat = await client.conversation(deferred);
+  const idle = collect((await client.conversation(deferred)).follow());
+  const { requestId } = await failure(chat.send("Hi"));
+  isDown = false;
+  await chat.send({ text: "Hi", requestId });
+  assert.deepEqual(texts(await chat.history()), ["Hi"]);
+  const named = await failure(client.conversation({ purpose, name: "x", deferCreation: true }));
+  assert.equal(named.field, "deferCreation");
+  client.close();
+  assert.deepEqual(await idle, []);
+});
