@@ -91,7 +91,8 @@ test("the bot has at most 30 lines, and answers each question once although it i
   const source = await readFile(join(ROOT, "examples/live-chat/src/server/bot.ts"), "utf8");
   expect(source.trim().split("\n").length).toBeLessThanOrEqual(30);
   const words = [join(ROOT, "examples/live-chat/dist/bot.js"), join(stack.dir, "positions")];
-  const start = () => spawn(process.execPath, words, { env: { ...stack.env, EUNOE_TENANT: tenant }, stdio: "inherit" });
+  const env = { ...stack.env, EUNOE_TENANT: tenant, BOT_WORD_MS: "0" };
+  const start = () => spawn(process.execPath, words, { env, stdio: "inherit" });
   const chats = await Promise.all(
     [0, 1, 2, 3, 4].map((n) => platform.conversation({ purpose, current: true, author: sdk.visitor(`visitor/${n}`) })),
   );

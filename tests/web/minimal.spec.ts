@@ -52,8 +52,12 @@ test("the script has at most 20 lines, and the token endpoint at most 15", async
   }
 });
 
-test("a visitor keeps their chat, another has their own, and the README's agent answers both", async ({ browser }) => {
+test("a visitor keeps their chat, a page load has none, and the README's agent answers each", async ({ browser }) => {
   const pages = [await browser.newPage(), await browser.newPage()];
+  const onlooker = await browser.newPage();
+  await onlooker.goto(stack.url);
+  await expect(onlooker.getByLabel("Message")).toBeVisible();
+  await onlooker.close();
   for (const [n, page] of pages.entries()) {
     await page.goto(stack.url);
     await send(page, `<b>${n}</b>`);

@@ -281,7 +281,9 @@ test("a visitor on a phone needs only a keyboard", async ({ stack, open }) => {
   await press("H", "Shift+Enter", "i", "Enter");
   await expect(bubbles(shop)).toHaveText([/^H\ni$/]);
 
-  await press("Shift+Tab", "Shift+Tab", "Shift+Tab", "Shift+Tab", "Enter");
+  await press("Shift+Tab", "Shift+Tab", "Shift+Tab");
+  await expect(button(shop, "Edit")).toBeFocused();
+  await press("Shift+Tab", "Shift+Tab", "Shift+Tab", "Enter");
   await expect(shop.getByRole("heading", { name: "Your privacy" })).toBeFocused();
   await press("Tab", "Tab", "Tab", "Enter");
   await expect(button(confirmation(shop), "Cancel")).toBeFocused();

@@ -2,6 +2,4 @@ import { defineConfig } from "@playwright/test";
 
 import tests from "./playwright.config.js";
 
-process.env.BOT = "on";
-
 export default defineConfig(tests, { testMatch: "screenshot.ts", use: { deviceScaleFactor: 1.5 } });

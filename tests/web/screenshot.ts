@@ -4,11 +4,12 @@ import { join } from "node:path";
 
 import type { Page } from "@playwright/test";
 
+import { startAnswer } from "./support/answer.js";
 import { expect, test } from "./support/fixtures.js";
-import { addNote, attach, bubbles, inboxEntry, meet, openWidget, send, startChat, submit } from "./support/people.js";
+import { addNote, attach, bubbles, inboxEntry, meet, openWidget, send, startChat } from "./support/people.js";
 import { ROOT } from "./support/stack.js";
 
-const HEIGHT = 690;
+const HEIGHT = 740;
 
 async function picture(page: Page, width: number, caption: string) {
   await page.setViewportSize({ width, height: HEIGHT });
@@ -28,20 +29,24 @@ test("draw the widget next to the desk", async ({ stack, open, page }) => {
     await send(other, question);
   }
   const [shop, desk] = [await open(stack.shopUrl), await open(stack.deskUrl("Alex"))];
-  await meet(shop, desk, "Anna");
+  const chatId = await meet(shop, desk, "Anna");
   await send(shop, "Hello! My teapot arrived with a broken lid.");
   await addNote(desk, "Second broken lid this week. Ask the warehouse.");
   await attach(desk, "return-label.pdf", Buffer.alloc(48_000));
   await send(desk, "Sorry, Anna. A new one leaves today.");
   await expect(bubbles(shop)).toHaveCount(2);
-  await submit(shop, "Thanks! What are your opening hours?");
+  await send(shop, "Thanks! What are your opening hours?");
+  // The example's bot would finish between the two pictures.
+  const answer = await startAnswer(stack, chatId);
+  answer.write("We are open from 9:00 to 18:00, Monday");
   for (const side of [shop, desk]) await expect(bubbles(side).last()).toContainText("We are open");
-  await expect(inboxEntry(desk, "Anna")).toContainText(/Saturday\.\s*$/);
+  await expect(inboxEntry(desk, "Anna")).toContainText(/hours\?\s*$/);
 
   const figures = [
     await picture(shop, 340, "The visitor’s widget"),
     await picture(desk, 800, "The agent’s desk"),
   ];
+  await answer.finish();
   await page.setContent(`<!doctype html>
     <style>
       body { display: flex; gap: 24px; width: max-content; margin: 0; padding: 16px 24px 24px }

@@ -1,36 +1,27 @@
-// The SDK's live conversation, with the participant who is typing.
-import type { PlainMessage, PlainParticipant } from "@eunoe/client/browser";
+// What both pages need of the SDK's live conversation.
+import type { PlainMessage } from "@eunoe/client/browser";
 import { type LiveConversation, useConversation } from "@eunoe/client/react";
-import { useEffect, useState } from "preact/hooks";
 
 import { EVENT_TYPE, PURPOSE as purpose } from "../settings.js";
 import type { Session } from "./session.js";
+import { useLive } from "./tasks.js";
 
-/** The notice that a person stopped typing can get lost. */
-const TYPING_SHOWN_MS = 6_000;
-
-export interface Chat extends LiveConversation {
-  typist: PlainParticipant | undefined;
-}
+export type Chat = LiveConversation;
 
 export function isEvent({ parts }: PlainMessage): boolean {
   return parts.some((part) => part.type === "data" && part.contentType === EVENT_TYPE);
 }
 
-export function useChat({ client, subject }: Session, chatId: string): Chat {
-  const chat = useConversation(client, { purpose, id: chatId });
-  const [typist, setTypist] = useState<PlainParticipant>();
-  useEffect(
-    () =>
-      chat.conversation?.on("typing", ({ participant, active }) => {
-        if (participant.subject !== subject) setTypist(active ? participant : undefined);
-      }),
-    [chat.conversation],
+export function useChat({ client }: Session, chatId: string): Chat {
+  return useConversation(client, { purpose, id: chatId });
+}
+
+/** Records that the person has read up to `seq`. */
+export function useMarkRead({ conversation }: Chat, seq: number | undefined): void {
+  useLive(
+    async (signal) => {
+      if (seq) await conversation?.markRead(seq, { signal });
+    },
+    [seq],
   );
-  useEffect(() => setTypist(undefined), [chat.messages]);
-  useEffect(() => {
-    const timer = typist && setTimeout(() => setTypist(undefined), TYPING_SHOWN_MS);
-    return () => clearTimeout(timer);
-  }, [typist]);
-  return { ...chat, typist };
 }

@@ -1,5 +1,4 @@
 // The form with which a person writes a message, attaches a file or, as an agent, writes a note.
-import { type Participant, ParticipantKind } from "@eunoe/client/browser";
 import type { VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
@@ -7,23 +6,17 @@ import { FILE_BYTES_MAX, FILE_MEGABYTES_MAX, TEXT_LENGTH_MAX } from "../settings
 import type { Chat } from "./chat.js";
 import { Icon, Problem } from "./elements.js";
 import { formatSize } from "./files.js";
-import type { Session } from "./session.js";
-
-const TYPING_EVERY_MS = 3_000;
 
 interface Props {
-  session: Session;
-  chatId: string;
   chat: Chat;
-  author: Participant;
+  offersNotes?: boolean;
   takesFocus?: boolean;
 }
 
-export function Composer({ session, chatId, chat, author, takesFocus }: Props): VNode {
+export function Composer({ chat, offersNotes, takesFocus }: Props): VNode {
   const [text, setText] = useState("");
   const [file, setFile] = useState<File>();
   const [isNote, setNote] = useState(false);
-  const typedAt = useRef(0);
   const input = useRef<HTMLTextAreaElement>(null);
   useLayoutEffect(() => void (takesFocus && input.current?.focus()), []);
   const isTooLarge = file !== undefined && file.size > FILE_BYTES_MAX;
@@ -31,12 +24,7 @@ export function Composer({ session, chatId, chat, author, takesFocus }: Props): 
   const type = (value: string): void => {
     setText(value);
     // The visitor would see that the agent is typing, and wait for an answer.
-    if (isNote || Date.now() - typedAt.current < TYPING_EVERY_MS) return;
-    typedAt.current = Date.now();
-    const notice = { conversationId: chatId, participant: author, active: true };
-    session.client.chat
-      .typing(notice, { signal: AbortSignal.timeout(TYPING_EVERY_MS) })
-      .catch(() => undefined);
+    chat.setTyping(!isNote && value !== "");
   };
   const pick = (picked: File | undefined): void => {
     setFile(picked);
@@ -48,7 +36,6 @@ export function Composer({ session, chatId, chat, author, takesFocus }: Props): 
     chat.send({ text: text.trim(), files: file && [file], private: isNote });
     setText("");
     setFile(undefined);
-    typedAt.current = 0;
   };
   return (
     <form class={isNote ? "composer note" : "composer"} onSubmit={send}>
@@ -69,7 +56,7 @@ export function Composer({ session, chatId, chat, author, takesFocus }: Props): 
         />
         <button class="primary">{isNote ? "Add note" : "Send"}</button>
       </div>
-      {author.kind === ParticipantKind.AGENT && (
+      {offersNotes && (
         <label class="choice">
           <input
             type="checkbox"

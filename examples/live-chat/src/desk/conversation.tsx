@@ -1,36 +1,27 @@
 // The chat that the agent has open.
-import { agent, byId, newRequestId, type OpenConversation } from "@eunoe/client/browser";
+import { byId, newRequestId, type OpenConversation } from "@eunoe/client/browser";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 
-import { useChat } from "../browser/chat.js";
+import { useChat, useMarkRead } from "../browser/chat.js";
 import { Composer, Delivery } from "../browser/composer.js";
 import { Confirmation, Icon, Problem, ViewHeading } from "../browser/elements.js";
 import type { Session } from "../browser/session.js";
-import { OFFLINE, useLive } from "../browser/tasks.js";
+import { OFFLINE } from "../browser/tasks.js";
 import { Transcript } from "../browser/transcript.js";
 import { AGENTS, agentName, EVENT_TYPE, PURPOSE as purpose } from "../settings.js";
 
-interface Source {
+interface Props {
   session: Session;
   chatId: string;
+  name: string;
+  onLeave: () => void;
 }
 
-export function Conversation({
-  name,
-  onLeave,
-  ...source
-}: Source & { name: string; onLeave: () => void }): VNode {
-  const { session, chatId } = source;
+export function Conversation({ session, chatId, name, onLeave }: Props): VNode {
   const chat = useChat(session, chatId);
   const [asked, ask] = useState<"handOver" | "close">();
-  const seq = chat.messages.at(-1)?.seq;
-  useLive(
-    async (signal) => {
-      if (seq) await chat.conversation?.markRead(seq, { signal });
-    },
-    [seq],
-  );
+  useMarkRead(chat, chat.messages.at(-1)?.seq);
   if (chat.state === "gone") return <Gone onLeave={onLeave} />;
   const close = async (): Promise<void> => chat.conversation?.closeConversation();
   const nameOf = (subject: string): string => (subject.startsWith("visitor/") ? name : agentName(subject));
@@ -46,7 +37,7 @@ export function Conversation({
       </div>
       <Transcript session={session} chat={chat} nameOf={nameOf} empty="No messages yet." />
       <Problem text={chat.connection === "offline" && OFFLINE} />
-      {chat.state === "open" && <Composer {...source} chat={chat} author={agent(session.subject)} />}
+      {chat.state === "open" && <Composer chat={chat} offersNotes />}
       {chat.state === "closed" && (
         <div class="composer ended">
           <p>This chat is closed.</p>

@@ -1,16 +1,16 @@
 // The chat widget: a launcher, and a panel that shows the notice, the chat, the privacy panel or a receipt.
-import { visitor as asVisitor } from "@eunoe/client/browser";
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 
-import { type Chat, isEvent, useChat } from "../browser/chat.js";
+import { type Chat, isEvent, useChat, useMarkRead } from "../browser/chat.js";
 import { Composer, Delivery } from "../browser/composer.js";
 import { Icon, Problem, Unread, useUnreadInTitle } from "../browser/elements.js";
 import { Rating } from "../browser/rating.js";
 import type { Session } from "../browser/session.js";
 import { OFFLINE, useLive } from "../browser/tasks.js";
-import { Transcript } from "../browser/transcript.js";
+import { type Change, Transcript } from "../browser/transcript.js";
 import { agentName } from "../settings.js";
+import { ChangeDialog } from "./change.js";
 import { Privacy } from "./privacy.js";
 import { Receipt } from "./receipt.js";
 import { forgetErasure, onOtherTab } from "./storage.js";
@@ -122,14 +122,17 @@ function Conversation({
 }): VNode {
   const chat = useChat(source.session, source.chatId);
   useUnread(chat, source.session.subject, { isOpen, onUnread });
+  const [change, setChange] = useState<Change>();
+  // The dialog holds a copy of the text, which must not outlast the message.
+  const isChangeable = chat.messages.some(({ id, state }) => id === change?.message.id && state === "ok");
+  useEffect(() => void (isChangeable || setChange(undefined)), [isChangeable]);
   const empty = chat.state === "open" ? "Hello! How can we help?" : "There are no messages to show.";
   return (
     <>
-      <Transcript session={source.session} chat={chat} nameOf={agentName} empty={empty} />
+      <Transcript session={source.session} chat={chat} nameOf={agentName} empty={empty} onChange={setChange} />
       <Problem text={chat.connection === "offline" && OFFLINE} />
-      {chat.state === "open" && (
-        <Composer {...source} chat={chat} author={asVisitor(source.session.subject)} takesFocus />
-      )}
+      {chat.state === "open" && <Composer chat={chat} takesFocus />}
+      {change && isChangeable && <ChangeDialog chat={chat} {...change} onClose={() => setChange(undefined)} />}
       {(chat.state === "closed" || chat.state === "gone") && (
         <div class="composer ended">
           <p role="status">This chat has ended.</p>
@@ -142,14 +145,17 @@ function Conversation({
   );
 }
 
-function useUnread({ state, messages }: Chat, subject: string, { isOpen, onUnread }: Attention): void {
+function useUnread(chat: Chat, subject: string, { isOpen, onUnread }: Attention): void {
+  const { state, messages, readMarkers } = chat;
+  const replies = messages.filter((message) => message.author.subject !== subject && !isEvent(message));
+  // Another tab may have set it.
+  const marker = readMarkers.find(({ participant }) => participant.subject === subject)?.seq ?? 0;
+  useMarkRead(chat, isOpen ? replies.filter(({ seq }) => seq > marker).at(-1)?.seq : undefined);
   const seen = useRef<number | undefined>(undefined);
   if (state !== "loading" && (isOpen || seen.current === undefined)) {
     seen.current = messages.at(-1)?.seq ?? seen.current ?? 0;
   }
-  const count = messages.filter(
-    (message) => message.seq > (seen.current ?? 0) && message.author.subject !== subject && !isEvent(message),
-  ).length;
+  const count = replies.filter(({ seq }) => seq > Math.max(marker, seen.current ?? 0)).length;
   useEffect(() => {
     onUnread(count);
     return () => onUnread(0);
