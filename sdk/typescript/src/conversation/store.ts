@@ -77,7 +77,8 @@ export class Store {
     retry: () => this.#visit?.outbox.retry(),
     discard: () => this.#visit?.outbox.discard(),
     loadOlder: async () => (this.#state.hasOlder ? this.#state.conversation?.loadOlder() : undefined),
-    setTyping: (active) => this.#state.conversation?.typing(active),
+    // It may be an event's handler.
+    setTyping: (active) => this.#state.conversation?.typing(active !== false),
     edit: async (message, content) => {
       const shown = this.#state.messages.find(({ id }) => id === message);
       return this.#opened().edit(shown ?? message, content);
