@@ -176,6 +176,20 @@ impl Client {
         present(reply.message)
     }
 
+    /// Replaces the content of a message on behalf of its author. Generates a random request id if it is empty.
+    pub async fn edit_message(
+        &self,
+        mut request: proto::EditMessageRequest,
+    ) -> Result<proto::EditMessageResponse, ClientError> {
+        if request.expected_edits.is_some() {
+            self.require_expected_edits().await?;
+        }
+        request.tenant = self.tenant().to_owned();
+        ensure_request_id(&mut request.request_id);
+        let rpc = |channel, request| async move { chat(channel).edit_message(request).await };
+        self.call(Repeat::Safe, request, rpc).await
+    }
+
     /// Notifies a conversation's tails that a participant started or stopped typing.
     pub async fn typing(
         &self,
@@ -199,9 +213,6 @@ impl Client {
 
 calls! {
     ChatServiceClient {
-        /// Replaces the content of a message on behalf of its author. Generates a random request id if it is
-        /// empty.
-        edit_message(EditMessageRequest.request_id) -> EditMessageResponse;
         /// Permanently removes the content of a message. Idempotent.
         ///
         /// Redaction is not erasure: the ciphertext remains in Raft logs, files and backups until it is

@@ -1,5 +1,5 @@
-//! Keeps private notes and parents away from a cluster that is not fully upgraded. A node of an earlier release
-//! ignores their fields. It would show a note to the visitor, and store a reply as a root.
+//! Keeps newer fields away from a cluster that is not fully upgraded. A node of an earlier release ignores them. It
+//! would show a note to the visitor, store a reply as a root, and apply an edit that is out of date.
 
 use std::sync::atomic::Ordering;
 
@@ -12,6 +12,8 @@ use crate::{Client, ClientError};
 pub(crate) const NOTES_VERSION: u32 = 7;
 /// The first cluster version that stores replies and annotations.
 const PARENTS_VERSION: u32 = 17;
+/// The first cluster version in which every node checks an edit's expected number.
+const EXPECTED_EDITS_VERSION: u32 = 18;
 
 impl Client {
     /// Confirms that the cluster stores private notes and the times of messages. The append calls do this by
@@ -38,9 +40,20 @@ impl Client {
         Ok(())
     }
 
-    /// Confirms that the cluster stores replies and annotations. Every role may ask.
+    /// Confirms that the cluster stores replies and annotations.
     pub(crate) async fn require_parents(&self) -> Result<(), ClientError> {
-        if self.known_version().load(Ordering::Relaxed) >= PARENTS_VERSION {
+        let lack = "the cluster has no replies or annotations until it is fully upgraded";
+        self.require_version(PARENTS_VERSION, lack).await
+    }
+
+    pub(crate) async fn require_expected_edits(&self) -> Result<(), ClientError> {
+        let lack = "the cluster cannot check expected_edits until it is fully upgraded";
+        self.require_version(EXPECTED_EDITS_VERSION, lack).await
+    }
+
+    /// Fails with the message `lack` below a cluster version. Every role may ask.
+    async fn require_version(&self, needed: u32, lack: &'static str) -> Result<(), ClientError> {
+        if self.known_version().load(Ordering::Relaxed) >= needed {
             return Ok(());
         }
         let version = match Box::pin(self.cluster().describe_caller()).await {
@@ -49,11 +62,9 @@ impl Client {
             Err(error) => return Err(error.with_outcome(Outcome::NoEffect)),
         };
         self.known_version().fetch_max(version, Ordering::Relaxed);
-        (version >= PARENTS_VERSION).then_some(()).ok_or_else(|| {
-            ClientError::upgrade_under_way(
-                "the cluster has no replies or annotations until it is fully upgraded",
-            )
-        })
+        (version >= needed)
+            .then_some(())
+            .ok_or_else(|| ClientError::upgrade_under_way(lack))
     }
 
     pub(crate) async fn check_version(&self, messages: &[MessageInput]) -> Result<(), ClientError> {

@@ -193,6 +193,8 @@ capabilities! {
         EpochStarts,
         /// The head of a new conversation keeps the ids of its first messages.
         ShortIds,
+        /// A policy can let people edit and redact their own messages.
+        OwnChanges,
     }
 }
 

@@ -90,7 +90,7 @@ fn expiry_fields(policy: &ProcessingPolicy) -> Fields {
         .collect()
 }
 
-/// Returns the purposes, and the limits that are set.
+/// Returns the purposes, and the limits and options that are set.
 fn token_fields(tokens: &TokenWrites) -> Fields {
     let limits = [
         ("writes_per_minute", tokens.writes_per_minute),
@@ -104,6 +104,7 @@ fn token_fields(tokens: &TokenWrites) -> Fields {
     [("purposes", tokens.purposes.clone().into())]
         .into_iter()
         .chain(limits)
+        .chain(tokens.own_changes.then(|| ("own_changes", true.into())))
         .collect()
 }
 

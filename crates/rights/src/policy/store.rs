@@ -127,6 +127,9 @@ impl PolicyService {
         {
             self.context.records().require(Capability::PolicyOptions).await?;
         }
+        if policy.tokens.as_ref().is_some_and(|tokens| tokens.own_changes) {
+            self.context.records().require(Capability::OwnChanges).await?;
+        }
         policy
             .recipients
             .iter_mut()

@@ -45,6 +45,7 @@ impl RightsService {
             .case_with_keys(tenant_id, tenant, &input.case_id)
             .await?;
         let revision = Revision {
+            expected_edits: None,
             masked: 0,
             case_of,
             request_id: Some(input.request_id).filter(|id| !id.is_empty()),

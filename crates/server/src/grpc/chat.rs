@@ -237,9 +237,14 @@ impl Chat {
     async fn edit(
         &self,
         caller: ClientIdentity,
-        request: proto::EditMessageRequest,
+        mut request: proto::EditMessageRequest,
     ) -> ApiResult<proto::EditMessageResponse> {
         let tenant = auth::tenant(&caller, &request.tenant)?;
+        let accessor = auth::accessor(&caller);
+        let writer = self.service.own_writer(&tenant, &accessor).await?;
+        if writer.is_some() {
+            own::author(&caller, "author", request.author.get_or_insert_default())?;
+        }
         let name = input::conversation(request.conversation, &request.conversation_id)?;
         let message = input::edited_message(request.message)?;
         let purpose = input::purpose("purpose", request.purpose)?;
@@ -248,21 +253,23 @@ impl Chat {
             request.author,
             request.parts,
             request.drop_about,
+            request.expected_edits,
         )?;
+        if let Some(writer) = writer {
+            let own = self
+                .service
+                .own_message(&writer, &name, &purpose, message)
+                .await?;
+            let edited = Box::pin(self.service.edit_own(&writer, &accessor, own, edit)).await?;
+            return Ok(convert::edited(&edited));
+        }
         let message = self
             .service
             .resolve_message(&tenant, &Reader::Tenant, &name, &purpose, message)
             .await?;
         let edited = self
             .service
-            .edit(
-                &tenant,
-                &auth::accessor(&caller),
-                &name,
-                &message,
-                &purpose,
-                &edit,
-            )
+            .edit(&tenant, &accessor, &name, &message, &purpose, &edit)
             .await?;
         Ok(convert::edited(&edited))
     }
@@ -270,27 +277,33 @@ impl Chat {
     async fn redact(
         &self,
         caller: ClientIdentity,
-        request: proto::RedactMessageRequest,
+        mut request: proto::RedactMessageRequest,
     ) -> ApiResult<proto::RedactMessageResponse> {
         let tenant = auth::tenant(&caller, &request.tenant)?;
+        let accessor = auth::accessor(&caller);
+        let writer = self.service.own_writer(&tenant, &accessor).await?;
+        if writer.is_some() && request.reason == 0 {
+            request.set_reason(proto::RedactionReason::Withdrawn);
+        }
         let name = input::conversation(request.conversation, &request.conversation_id)?;
         let message = input::redacted_message(request.message)?;
         let purpose = input::purpose("purpose", request.purpose)?;
         let reason = input::redaction(&request.request_id, request.reason)?;
+        if let Some(writer) = writer {
+            let own = self
+                .service
+                .own_message(&writer, &name, &purpose, message)
+                .await?;
+            let redacted = Box::pin(self.service.redact_own(&writer, &accessor, own, reason)).await?;
+            return Ok(convert::redacted(&redacted));
+        }
         let message = self
             .service
             .resolve_message(&tenant, &Reader::Tenant, &name, &purpose, message)
             .await?;
         let redacted = self
             .service
-            .redact(
-                &tenant,
-                &auth::accessor(&caller),
-                &name,
-                &message,
-                &purpose,
-                reason,
-            )
+            .redact(&tenant, &accessor, &name, &message, &purpose, reason)
             .await?;
         Ok(convert::redacted(&redacted))
     }

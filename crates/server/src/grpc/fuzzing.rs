@@ -44,6 +44,7 @@ pub(crate) const REQUESTS: &[Reader] = &[
                 request.author,
                 request.parts,
                 request.drop_about,
+                request.expected_edits,
             )
         })
     }),

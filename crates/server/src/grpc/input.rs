@@ -169,6 +169,7 @@ pub(super) fn edit(
     author: Option<proto::Participant>,
     given: Vec<proto::Part>,
     drops_about: bool,
+    expected_edits: Option<u32>,
 ) -> ApiResult<EditInput> {
     bounded("request_id", &request_id, 0, limits::REFERENCE_BYTES_MAX)?;
     Ok(EditInput {
@@ -176,6 +177,7 @@ pub(super) fn edit(
         author: person("author", author)?,
         parts: parts(given)?,
         drops_about,
+        expected_edits,
     })
 }
 

@@ -78,8 +78,8 @@ const METHODS: &[(&str, &[Row])] = &[
             ("StreamAppend", WRITERS, Refusals, Other),
             ("GetMessage", READERS, Refusals, Personal),
             ("ListMessages", READERS, Refusals, Personal),
-            ("EditMessage", WRITERS, Refusals, Other),
-            ("RedactMessage", WRITERS, Refusals, Other),
+            ("EditMessage", AUTHORS, Refusals, Other),
+            ("RedactMessage", AUTHORS, Refusals, Other),
             ("PutAttachment", AUTHORS, Refusals, Other),
             ("GetAttachment", READERS, Refusals, Personal),
             ("TailConversation", READERS, Refusals, Personal),
@@ -445,8 +445,15 @@ mod tests {
             for role in [Role::Dpo, Role::Auditor, Role::Operator] {
                 assert!(!roles.contains(&role), "{method}");
             }
-            let is_read = *roles == READERS
-                && !["Typing", "CloseConversation", "AppendMessage", "PutAttachment"].contains(method);
+            let writes = [
+                "Typing",
+                "CloseConversation",
+                "AppendMessage",
+                "PutAttachment",
+                "EditMessage",
+                "RedactMessage",
+            ];
+            let is_read = *roles == READERS && !writes.contains(method);
             let path = format!("/eunoe.chat.v1.ChatService/{method}");
             assert_eq!(reads_content(&path), is_read, "{method}");
         }

@@ -5,4 +5,5 @@ mod drafts;
 mod idempotency;
 mod lists;
 mod notices;
+mod own_changes;
 mod threads;

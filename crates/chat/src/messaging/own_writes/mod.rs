@@ -2,6 +2,7 @@
 //! the platform's path.
 
 pub(crate) mod allowance;
+mod changes;
 
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ use super::create::by_request_id;
 use super::{Ack, ChatService, MessageInput, NewConversation, Upload, UploadInput};
 use crate::call::caller::{Caller, Reader};
 use crate::storage::cache::conversation_not_found;
-use crate::storage::content::PartContent;
+use crate::storage::content::{PartContent, PartInput};
 use crate::storage::naming::{ConversationName, Person};
 use crate::storage::rejection::{no_such_parent, parent_is_note};
 use allowance::{Allowance, Kind};
@@ -34,6 +35,8 @@ pub struct OwnWriter {
     /// The spelling under which they are stored.
     subject: String,
     purposes: Vec<String>,
+    /// Whether they may edit and redact their messages.
+    may_change: bool,
     allowance: Allowance,
 }
 
@@ -56,6 +59,22 @@ fn refuse_set(fields: &[(&str, bool)]) -> ApiResult<()> {
             "this person's token may not use this value",
         )
     })
+}
+
+/// Refuses the parts that only staff may write.
+fn check_parts(viewer: Viewer, parts: &[PartInput]) -> ApiResult<()> {
+    let is_about_others = |part: &PartInput| !part.about.is_empty();
+    let is_event = |part: &PartInput| matches!(&part.content, PartContent::Data { content_type, .. } if content_type == content_type::EVENT);
+    refuse_set(&[
+        (
+            "parts.about",
+            viewer.is_visitor && parts.iter().any(is_about_others),
+        ),
+        (
+            "parts.data.content_type",
+            viewer.is_visitor && parts.iter().any(is_event),
+        ),
+    ])
 }
 
 /// Gives each person request ids of their own, so that none can probe or use up another's. Only keyed hashes of them
@@ -124,6 +143,7 @@ impl ChatService {
             reader: caller.reader()?,
             subject,
             purposes: limits.purposes.clone(),
+            may_change: limits.own_changes,
             allowance,
         }))
     }
@@ -343,19 +363,11 @@ impl ChatService {
         let viewer = self
             .place_of_author(writer, id, &message.purpose, &message.author)
             .await?;
-        let is_event = |content: &PartContent| matches!(content, PartContent::Data { content_type, .. } if content_type == content_type::EVENT);
         refuse_set(&[
             ("time", message.time.is_some()),
             ("private", viewer.is_visitor && message.is_private),
-            (
-                "parts.about",
-                viewer.is_visitor && message.parts.iter().any(|part| !part.about.is_empty()),
-            ),
-            (
-                "parts.data.content_type",
-                viewer.is_visitor && message.parts.iter().any(|part| is_event(&part.content)),
-            ),
         ])?;
+        check_parts(viewer, &message.parts)?;
         message.request_id = message.request_id.map(|given| writer.scoped(&given));
         let bytes = message.parts.iter().map(|part| part.content.size() as u64).sum();
         let appended = writer.charged(Kind::Bytes, bytes, self.append(&writer.tenant, message));

@@ -44,6 +44,8 @@ pub struct EditInput {
     pub parts: Vec<PartInput>,
     /// Whether the parts are about only the people whom they name, and not also those of the old content.
     pub drops_about: bool,
+    /// The number of edits that the message must have so far, if the caller names one.
+    pub expected_edits: Option<u32>,
 }
 
 /// An edit or a rectification.
@@ -57,6 +59,8 @@ pub struct Revision {
     pub parts: Vec<PartInput>,
     /// See [`EditInput::drops_about`].
     pub drops_about: bool,
+    /// See [`EditInput::expected_edits`].
+    pub expected_edits: Option<u32>,
     /// How many numbers are masked in the parts.
     pub masked: u32,
     /// The keys of the person whose case asks for it. The message must be theirs, or about them.
@@ -100,6 +104,7 @@ impl ChatService {
             author: Some(input.author.clone()),
             parts: input.parts.clone(),
             drops_about: input.drops_about,
+            expected_edits: input.expected_edits,
             masked: 0,
             case_of: None,
         };
@@ -424,7 +429,15 @@ impl ChatService {
                 )
             });
         }
-        if edit_target.row.revision_state.edits() >= limits::EDITS_MAX {
+        let edits = edit_target.row.revision_state.edits();
+        if input.expected_edits.is_some_and(|expected| expected != edits) {
+            let message = "the message has another number of edits; read it again";
+            return Err(ApiError {
+                field: Some("expected_edits".into()),
+                ..ApiError::new(ErrorCode::Aborted, "EDITS_DIFFER", message)
+            });
+        }
+        if edits >= limits::EDITS_MAX {
             return Err(ApiError {
                 field: Some("message".into()),
                 ..ApiError::precondition(

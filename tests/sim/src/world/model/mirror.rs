@@ -249,6 +249,7 @@ impl Calls {
                     author: input.author,
                     parts: input.parts,
                     drops_about: random.random(),
+                    expected_edits: None,
                 };
                 drop(
                     Box::pin(service.edit(&self.tenant, PLATFORM, &conversation, &target, &purpose, &edit))

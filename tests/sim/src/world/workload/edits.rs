@@ -22,6 +22,7 @@ impl Caller {
             author: names::person(edit.author),
             parts: vec![names::part(edit.text, &edit.about)],
             drops_about: true,
+            expected_edits: None,
         };
         let tenant = names::tenant(chat.create.tenant);
         let name = ConversationName::Id(chat.id);

@@ -88,7 +88,9 @@ const SERVING: [&str; 24] = [
 ];
 
 /// The writes that must succeed unblocked with a person's own token.
-const OWN_WRITES: [(&str, &[&str]); 6] = [
+const OWN_WRITES: [(&str, &[&str]); 8] = [
+    ("EditMessage", &["subject"]),
+    ("RedactMessage", &["subject"]),
     ("AppendMessage", &["subject", "agent"]),
     ("PutAttachment", &["subject", "agent"]),
     ("CloseConversation", &["subject", "agent"]),

@@ -178,6 +178,7 @@ impl State {
             }],
             tokens: Some(TokenWrites {
                 purposes: vec!["support".into(), "claims".into()],
+                own_changes: true,
                 ..TokenWrites::default()
             }),
             purposes,

@@ -14,6 +14,7 @@ const TOKEN_KEYS: &[&str] = &[
     "writes_per_minute",
     "conversations_per_day",
     "megabytes_per_day",
+    "own_changes",
 ];
 const EXPIRY_KEYS: &[&str] = &["idle_days", "visitor_days", "case_days"];
 const CONTROLLER_KEYS: &[&str] = &["name", "address", "contact", "dpo", "authority"];
@@ -94,6 +95,7 @@ fn tokens(table: &Table<'_, '_>) -> Result<TokenWrites, Problem> {
         writes_per_minute: limit("writes_per_minute")?,
         conversations_per_day: limit("conversations_per_day")?,
         megabytes_per_day: limit("megabytes_per_day")?,
+        own_changes: table.flag("own_changes")?,
     })
 }
 

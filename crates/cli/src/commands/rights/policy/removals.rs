@@ -57,6 +57,12 @@ fn contents(policy: &ProcessingPolicy) -> Vec<Removal> {
             "people's tokens no longer write for it",
         );
     }
+    if policy.tokens.as_ref().is_some_and(|tokens| tokens.own_changes) {
+        add(
+            "tokens.own_changes".to_owned(),
+            "people can no longer edit or delete their messages",
+        );
+    }
     all
 }
 

@@ -61,6 +61,7 @@ fn a_printed_policy_parses_to_the_same_policy() {
             writes_per_minute: 5,
             conversations_per_day: 0,
             megabytes_per_day: 7,
+            own_changes: true,
         }),
         ..Default::default()
     };

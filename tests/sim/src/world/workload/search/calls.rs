@@ -152,6 +152,7 @@ impl Call {
                     author: names::person(author),
                     parts: parts(author, text),
                     drops_about: true,
+                    expected_edits: None,
                 };
                 let name = ConversationName::Id(id);
                 let message = MessageRef::Seq(seq);
