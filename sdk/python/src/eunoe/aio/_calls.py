@@ -22,6 +22,8 @@ _LEADER = "eunoe-leader"
 _NOTES_VERSION = 7
 # The first cluster version that stores the parents of messages.
 _THREADS_VERSION = 17
+# The first cluster version that compares the number of a message's edits.
+_EXPECTED_EDITS_VERSION = 18
 _DESCRIBE_CALLER = Method("/eunoe.cluster.v1.ClusterService/DescribeCaller", types.DescribeCallerResponse)
 _GET_STATUS = Method("/eunoe.cluster.v1.ClusterService/GetStatus", types.GetStatusResponse)
 _LIST_INBOX = Method("/eunoe.desk.v1.DeskService/ListInbox", types.ListInboxResponse)
@@ -71,7 +73,10 @@ class Calls:
         calls = self.bound()
         request = _method.completed(request, self.tenant)
         if _method.needs_threads(request):
-            await calls._require_threads()
+            # An older cluster would store a reply as a root, and list all messages as a thread.
+            await calls._require(_THREADS_VERSION, "has no replies or annotations")
+        if isinstance(request, types.EditMessageRequest) and request.HasField("expected_edits"):
+            await calls._require(_EXPECTED_EDITS_VERSION, "cannot check expected_edits")
         for message in _method.messages_of(request):
             if message.private or message.HasField("time"):
                 await calls._require_notes(message.purpose)
@@ -128,9 +133,9 @@ class Calls:
                     attempts.renew()
                 await sleep(attempts.backoff(error))
 
-    async def _require_threads(self) -> None:
-        """Fails if the cluster is too old. It would store a reply as a root, and list all messages as a thread."""
-        if _THREADS_VERSION in self._reached:
+    async def _require(self, needed: int, lack: str) -> None:
+        """Fails if the cluster is too old for a field, which it would ignore."""
+        if needed in self._reached:
             return
         try:
             version = (await self.unary(_DESCRIBE_CALLER, types.DescribeCallerRequest())).cluster_version
@@ -140,10 +145,9 @@ class Calls:
                 error.outcome = Outcome.NO_EFFECT
                 raise
             version = 0
-        if version < _THREADS_VERSION:
-            problem = "the cluster has no replies or annotations until it is fully upgraded"
-            raise FailedPreconditionError("UPGRADE_UNDER_WAY", problem)
-        self._reached.add(_THREADS_VERSION)
+        if version < needed:
+            raise FailedPreconditionError("UPGRADE_UNDER_WAY", f"the cluster {lack} until it is fully upgraded")
+        self._reached.add(needed)
 
     async def _require_notes(self, purpose: str) -> None:
         """Fails if the cluster is too old. It would ignore the fields, and show a private note to the visitor."""

@@ -194,6 +194,7 @@ class Chat(Base):
         author: types.Participant,
         *parts: str | types.Part,
         purpose: str,
+        expected_edits: int | None = None,
         request_id: str = "",
     ) -> types.EditMessageResponse: ...
 
@@ -206,6 +207,7 @@ class Chat(Base):
         *parts: str | types.Part,
         message_id: str,
         purpose: str,
+        expected_edits: int | None = None,
         request_id: str = "",
     ) -> types.EditMessageResponse: ...
 
@@ -217,9 +219,13 @@ class Chat(Base):
         *parts: Any,
         message_id: str | None = None,
         purpose: str,
+        expected_edits: int | None = None,
         request_id: str = "",
     ) -> types.EditMessageResponse:
-        """Replaces the content of a message on behalf of its author. With `message_id`, leave `seq` out."""
+        """Replaces the content of a message on behalf of its author. With `message_id`, leave `seq` out.
+
+        With `expected_edits`, it fails with the reason `EDITS_DIFFER` unless the message has that many `edits`.
+        """
         if message_id is not None and isinstance(seq, types.Participant):
             parts = parts if author is None else (author, *parts)
             author = seq
@@ -230,6 +236,7 @@ class Chat(Base):
             author=_arguments.participant(author, "author"),
             parts=_arguments.parts(parts),
             purpose=purpose,
+            expected_edits=expected_edits,
             request_id=request_id,
         )
         return await self.services.chat.edit_message(request)

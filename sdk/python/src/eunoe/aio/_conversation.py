@@ -4,7 +4,7 @@ import copy
 import secrets
 import warnings
 import weakref
-from collections.abc import AsyncIterable, AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterable, AsyncIterator, Callable, Mapping, Sequence
 from typing import Any, Literal, Self, overload
 
 from .. import _arguments, content, plain, types
@@ -137,6 +137,41 @@ class Conversation:
             request_id=request_id,
         )
         return plain.ack(ack)
+
+    async def edit(
+        self,
+        message: str | plain.Message,
+        *parts: str | types.Part | plain.TextPart | plain.DataPart | plain.QuotePart,
+        expected_edits: int | None = None,
+        request_id: str = "",
+    ) -> plain.Edit:
+        """Replaces the content of one of the author's messages. A person's token needs `own_changes` in the policy.
+
+        It fails with the reason `EDITS_DIFFER` unless the message has had `expected_edits`. Given the message instead
+        of its id, that defaults to its `edits`.
+        """
+        if expected_edits is None and isinstance(message, Mapping):
+            expected_edits = message.get("edits")
+        request = types.EditMessageRequest(
+            message_id=_arguments.message_id(message),
+            conversation=types.ConversationName(id=self.id),
+            author=self._author,
+            parts=_arguments.parts(parts),
+            purpose=self._purpose,
+            expected_edits=expected_edits,
+            request_id=request_id,
+        )
+        with _arguments.needed("author", self._author, NEEDS_AUTHOR, "author"):
+            return plain.edit(await self._client.services.chat.edit_message(request))
+
+    async def redact(self, message: str | plain.Message, reason: types.RedactionReason | str = "withdrawn") -> None:
+        """Permanently removes the content of a message.
+
+        A person's token needs `own_changes` in the policy, and reaches only their own. A platform reaches any message.
+        """
+        message_id = _arguments.message_id(message)
+        await self._client.redact(self.id, message_id=message_id, reason=reason, purpose=self._purpose)
+        self._feed.refresh()
 
     async def typing(self, active: bool = True) -> None:
         """Tells the others that the author is typing, or has stopped. Call it at each keystroke.
