@@ -13,7 +13,7 @@ PURPOSE = "support"
 
 
 def participant(given: Json) -> eunoe.types.Participant:
-    return {"visitor": eunoe.visitor, "agent": eunoe.agent}[given["kind"]](given["subject"])
+    return {"visitor": eunoe.visitor, "agent": eunoe.agent, "bot": eunoe.bot}[given["kind"]](given["subject"])
 
 
 def part(given: Json) -> eunoe.types.Part:

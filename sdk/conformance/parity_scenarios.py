@@ -20,6 +20,7 @@ class Step:
 
 ANNA = {"subject": "visitor/anna", "kind": "visitor"}
 IDA = {"subject": "agent/ida", "kind": "agent"}
+TEA = {"subject": "bot/tea", "kind": "bot"}
 OPEN = Step("conversation", {"purpose": "support", "own_name": "help", "author": ANNA, "title": "Kites"}, name="chat")
 OPEN_AS_AGENT = Step("conversation", {"purpose": "support", "id": "$chat", "author": IDA})
 FIRST = Step("send", {"text": "first"}, {"seq": 1, "state": "ok", "replayed": False}, name="first")
@@ -117,6 +118,25 @@ SCENARIOS: dict[str, list[Step]] = {
         Step("close_conversation"),
         Step("follow", {"after_seq": 51}, [{"text": "message 52"}]),
         Step("send", {"text": "late"}, {"error": {"reason": "CONVERSATION_CLOSED", "outcome": "no_effect"}}),
+    ],
+    "answering": [
+        OPEN,
+        FIRST,
+        Step("typing"),
+        Step("stream_answer", {"chunks": ["Try"]}, {"error": {"code": "INVALID_ARGUMENT"}}),
+        Step("conversation", {"purpose": "support", "id": "$chat", "author": TEA}),
+        Step("stream_answer", {"chunks": []}, {"error": {"reason": "EMPTY_ANSWER"}}),
+        Step("stream_answer", {"chunks": ["Try", " tea"], "parent_id": "$first"}, {"seq": 2, "state": "ok"}),
+        Step("mark_read"),
+        Step("on", expect={"messages": [{}, {"text": "Try tea", **TEA}], "drafts": [], "read_markers": [{"seq": 2}]}),
+    ],
+    "deferring": [
+        Step("conversation", {"purpose": "support", "current": True, "defer_creation": True, "author": ANNA}),
+        Step("id", expect=""),
+        Step("history", expect=[]),
+        Step("summaries", {"purpose": "support", "subject": ANNA["subject"]}, []),
+        FIRST,
+        Step("summaries", {"purpose": "support", "subject": ANNA["subject"]}, [{"preview": "first"}]),
     ],
     "consenting": [
         Step("conversation", PAGE_LOAD, name="chat"),
