@@ -98,6 +98,8 @@ def stored(client, chat):
 
 def test_drafts_have_the_whole_text_and_the_id_of_the_one_message(context, client, chat, tail, answer):
     question = client.append(chat, eunoe.visitor("visitor/1"), "?", purpose="support").message_id
+    # Nobody gets a draft about a person who is not stored.
+    client.conversation(purpose="support", ref=f"ben/{chat}", author=eunoe.visitor("ben")).send("Hello")
     model, done = answer(context, chat, private=True, parent_id=question, about=["ben"], request_id="once")
     model.write("Try", "", " our")
     first = until_draft(tail, "Try our")

@@ -143,6 +143,8 @@ for (const [name, end, reason] of [
 }
 
 test("a private reply reaches only the agent, and ends with the person whom it is about", async () => {
+  // Nobody gets a draft about a person who is not stored.
+  await meet("v/ben");
   const { chat, until, bot, source } = await meet("v/private");
   const seen: string[] = [];
   chat.on("view", (view) => seen.push(...onScreen(view)));
