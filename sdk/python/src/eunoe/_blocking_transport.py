@@ -134,8 +134,10 @@ class _Watchdog:
 
 
 class Stream(Generic[Response]):
-    def __init__(self, call: Iterator[Response], silence: float) -> None:
+    def __init__(self, call: Iterator[Response], silence: float, channel: grpc.Channel) -> None:
         self._call, self._silence = call, silence
+        # While it lives, closing the client finds a replaced channel.
+        self._channel = channel
         self._watchdog = _Watchdog(call, silence)
         self.cancel = weakref.finalize(self, self._watchdog.stop)
 
@@ -150,13 +152,32 @@ class Stream(Generic[Response]):
 
 class Channel:
     def __init__(self, address: str, tls: Tls, context: Context) -> None:
-        self._channel = grpc.secure_channel(f"dns:///{address}", tls.for_grpc(), options(context))
+        self._open = lambda: grpc.secure_channel(f"dns:///{address}", tls.for_grpc(), options(context))
+        self._channel = self._open()
+        self._lock = threading.Lock()
+        self._is_closed = False
+        # Includes replaced channels, until their last call ends.
+        self._channels = weakref.WeakSet([self._channel])
+
+    def _replace(self, failed: grpc.Channel) -> None:
+        """Gives the next call a new channel, on which it waits for a new connection.
+
+        Blocking gRPC reads its sockets only while some call waits, and otherwise every five seconds. No call waits on
+        a channel that has failed to connect, so its handshakes stall, and may never end.
+        """
+        with self._lock:
+            if self._channel is failed and not self._is_closed:
+                self._channel = self._open()
+                self._channels.add(self._channel)
 
     def probe(self, timeout: float) -> tuple[grpc.StatusCode, str]:
+        channel = self._channel
         try:
-            self._channel.unary_unary(PROBE.path, **PROBE.codec())(Empty(), timeout=timeout)
+            channel.unary_unary(PROBE.path, **PROBE.codec())(Empty(), timeout=timeout)
         except grpc.RpcError as error:
             call: Any = error
+            if call.code() is grpc.StatusCode.UNAVAILABLE:
+                self._replace(channel)
             return call.code(), call.details() or ""
         except ValueError:
             return grpc.StatusCode.CANCELLED, ""
@@ -165,29 +186,33 @@ class Channel:
     def unary(
         self, method: Method[Response], request: Message, metadata: Metadata, timeout: float
     ) -> tuple[Response, dict[str, str | bytes]]:
+        channel = self._channel
         with _typed_errors():
-            rpc: Any = self._channel.unary_unary(method.path, **method.codec())
+            rpc: Any = channel.unary_unary(method.path, **method.codec())
             response, call = rpc.with_call(request, timeout=timeout, metadata=metadata)
             return response, dict(call.initial_metadata() or ())
 
     def stream(
         self, method: Method[Response], request: Message, metadata: Metadata, silence: float
     ) -> Stream[Response]:
+        channel = self._channel
         with _typed_errors():
-            rpc: Any = self._channel.unary_stream(method.path, **method.codec())
-            return Stream(rpc(request, metadata=metadata), silence)
+            rpc: Any = channel.unary_stream(method.path, **method.codec())
+            return Stream(rpc(request, metadata=metadata), silence, channel)
 
     def duplex(
         self, method: Method[Response], requests: Queue[Item], metadata: Metadata, silence: float
     ) -> Stream[Response]:
+        channel = self._channel
         with _typed_errors():
-            rpc: Any = self._channel.stream_stream(method.path, **method.codec())
-            return Stream(rpc(requests.items(), metadata=metadata), silence)
+            rpc: Any = channel.stream_stream(method.path, **method.codec())
+            return Stream(rpc(requests.items(), metadata=metadata), silence, channel)
 
     def upload(self, method: Method[Response], upload: Upload, metadata: Metadata, timeout: float) -> Response:
         """Fails if `timeout` passes without progress."""
+        channel = self._channel
         with _typed_errors():
-            rpc: Any = self._channel.stream_unary(method.path, **method.codec())
+            rpc: Any = channel.stream_unary(method.path, **method.codec())
             call, sent = rpc.future(iter(upload), metadata=metadata), -1
             try:
                 while sent < (sent := upload.sent):
@@ -201,4 +226,7 @@ class Channel:
                 call.cancel()
 
     def close(self) -> None:
-        self._channel.close()
+        with self._lock:
+            self._is_closed = True
+        for channel in list(self._channels):
+            channel.close()
