@@ -11,8 +11,9 @@ from .. import _arguments, content, plain, types
 from .._arguments import NEEDS_AUTHOR, invalid
 from .._asyncio_transport import Future
 from .._fold import fold
+from .._person import PERSON_CHANGED
 from .._target import Target
-from ..errors import EunoeError
+from ..errors import EunoeError, FailedPreconditionError
 from . import _start
 from ._base import as_one_person
 from ._chat import Chat
@@ -22,6 +23,10 @@ from ._feed import EVENTS, Feed
 from ._start import VISITOR
 from ._subscription import Subscription
 from ._typing import TypingSender
+
+
+def _erased() -> EunoeError:
+    return FailedPreconditionError("ERASED", "the visitor was erased; open the conversation again to start a new one")
 
 
 class Parts(Chat, Desk, Erasures):
@@ -37,9 +42,9 @@ class Conversation:
         found: types.Conversation,
         purpose: str,
         author: types.Participant | None,
-        deferred: types.StartConversationRequest | None = None,
+        deferred: _start.Deferred | None = None,
     ) -> None:
-        """With `deferred`, `found` has no id, and the first message starts the conversation with that request."""
+        """With `deferred`, `found` has no id, and the first message creates the conversation."""
         self.id = found.id
         """Empty until the first message, if the creation is deferred."""
         self.title = found.title
@@ -106,12 +111,30 @@ class Conversation:
         """Concurrent calls get the same conversation, as concurrent pages do."""
         if (deferred := self._deferred) is None:
             return
-        found = await _start.current(client, copy.deepcopy(deferred))
+        try:
+            if deferred.was_stored and not await _start.is_stored(client, deferred.start):
+                self._abandon(_erased())
+            if self._target.refusal is not None:
+                raise self._target.refusal
+            found = await _start.current(client, copy.deepcopy(deferred.start))
+        except EunoeError as error:
+            if error.reason == PERSON_CHANGED:
+                self._abandon(error)
+            raise
         self._participants = list(found.participants)
         self.title = found.title
         self.id = found.id
         self._target.id = found.id
         self._deferred = None
+        self._wake_readers()
+
+    def _abandon(self, refusal: EunoeError) -> None:
+        """Ends an object whose creation is still deferred. It has no stream that could tell it."""
+        if not self.id and self._target.refusal is None:
+            self._target.refusal = refusal
+            self._wake_readers()
+
+    def _wake_readers(self) -> None:
         self._feed.refresh()
         for subscription in list(self._followers):
             subscription.wake()
@@ -322,7 +345,9 @@ class Conversation:
         visitors = [person.subject for person in people if person.kind == VISITOR]
         if len(visitors) != 1:
             raise invalid("author", "the conversation does not have exactly one visitor, so name one as the author")
-        return plain.erasure(await self._client.erase_subject(visitors[0], urgent=urgent))
+        response = await self._client.erase_subject(visitors[0], urgent=urgent)
+        self._abandon(_erased())
+        return plain.erasure(response)
 
     def stop(self) -> None:
         """Removes the handlers and ends the iterators of this object, which stays usable."""

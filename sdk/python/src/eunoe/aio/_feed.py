@@ -333,7 +333,8 @@ class Feed:
         stopped = self._of(*_SUBSCRIBING)
         if self._timeline is not None:
             self._timeline.notices.clear()
-        if error.reason == PERSON_CHANGED or (error.from_node and isinstance(error, _UNREADABLE)):
+        is_unreadable = error.from_node and isinstance(error, _UNREADABLE)
+        if is_unreadable or error.reason == PERSON_CHANGED or error is self._target.refusal:
             if self._timeline is None:
                 await self._show()
             await self._reset(plain.Reset(cause="gone"))

@@ -39,7 +39,7 @@ class Conversations(Parts):
         which the visitor has never decided. The client's `consent` records a new decision.
 
         With `current` and `defer_creation`, a visitor without a conversation gets an empty one that has no `id`.
-        Nothing is stored, not even the notice or a consent, until its first `send`.
+        Nothing is stored until its first `send`, so it takes no `notice` or `consent`.
         """
         author = _arguments.participant(author, "author")
         is_visitor = author is not None and author.kind == VISITOR
@@ -53,6 +53,10 @@ class Conversations(Parts):
             raise invalid("author", "only a visitor has a current conversation")
         if defer_creation and not current:
             raise invalid("defer_creation", "needs current=True")
+        if defer_creation and notice:
+            # By the first message, the notice may have changed, or the person may have decided otherwise.
+            problem = "cannot be deferred; record it when the person gives or sees it, or open without defer_creation"
+            raise invalid("consent" if consent else "notice", problem)
         name = own_name or name
         opener = as_one_person(self)
         # Without an author, the token says who writes, so it must keep naming this person.
@@ -79,7 +83,8 @@ class Conversations(Parts):
             if defer_creation and not await _start.has_current(opener, start):
                 visitor = author or content.visitor(_person.subject_of(opener._calls.token()))
                 planned = types.Conversation(title=title, participants=[visitor])
-                return Conversation(user, planned, purpose, author, start)
+                deferred = _start.Deferred(start, was_stored=await _start.is_stored(opener, start))
+                return Conversation(user, planned, purpose, author, deferred)
             found = await (_start.current(opener, start) if current else _start.named(opener, start, name))
         return Conversation(user, found, purpose, author)
 

@@ -4,12 +4,22 @@ import hashlib
 import secrets
 from collections.abc import AsyncIterator
 from contextlib import suppress
+from dataclasses import dataclass
 
 from .. import _person, types
 from ..errors import AlreadyExistsError, FailedPreconditionError, NotFoundError, PermissionDeniedError
 from ._base import Base
 
 VISITOR = types.ParticipantKind.PARTICIPANT_KIND_VISITOR
+
+
+@dataclass(frozen=True, repr=False)
+class Deferred:
+    """The creation that a conversation object's first message makes."""
+
+    start: types.StartConversationRequest
+    was_stored: bool
+    """Whether the visitor was stored at the opening. If they no longer are, they have been erased."""
 
 
 async def entries(client: Base, purpose: str, subject: str, *, own_only: bool) -> AsyncIterator[types.InboxEntry]:
@@ -66,11 +76,25 @@ async def has_current(client: Base, start: types.StartConversationRequest) -> bo
     subject = next((it.subject for it in start.conversation.participants), "")
     try:
         return _is_usable(await _newest(client, purpose, subject))
-    except FailedPreconditionError:
-        # The read may only lack the first consent, which the creation will bring.
-        if not (await _drop_decided(client, start, subject) and purpose in start.consented_purposes):
+    except FailedPreconditionError as error:
+        # The person may still consent before their first message.
+        if error.reason != "CONSENT_REQUIRED":
             raise
         return False
+
+
+async def is_stored(client: Base, start: types.StartConversationRequest) -> bool:
+    """Returns false for a visitor who was never seen, or is erased."""
+    [purpose] = start.conversation.purposes
+    subject = next((it.subject for it in start.conversation.participants), "")
+    request = types.ListSummariesRequest(purpose=purpose, subject=subject, own_only=True, page_size=1)
+    try:
+        await client.services.desk.list_summaries(request)
+    except NotFoundError:
+        return False
+    except FailedPreconditionError as error:
+        return error.reason != "ERASED"
+    return True
 
 
 def _is_usable(found: types.Conversation) -> bool:

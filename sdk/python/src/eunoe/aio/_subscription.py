@@ -52,6 +52,8 @@ class Subscription:
         if self._is_stale:
             self.hurry()
         if not self._target.id:
+            if self._target.refusal is not None:
+                raise self._target.refusal
             self._hubs.register(self._events)
         elif self._due is not None:
             if self.state == "stopped":
