@@ -271,6 +271,40 @@ def test_a_draft_that_hangs_delays_neither_the_source_nor_the_append(context, se
     assert len(drafts) == 1 and node.requests[0][1].message.parts[0].text == "a" + "b" * 800
 
 
+UNKNOWN = status("FAILED_PRECONDITION", "ABOUT_UNKNOWN", "no_effect")
+
+
+@pytest.mark.parametrize(
+    ("last", "reason"),
+    [(UNKNOWN, "ABOUT_UNKNOWN"), (status("UNAVAILABLE", "NO_LEADER", "no_effect"), None)],
+    ids=["erased", "unavailable"],
+)
+def test_an_answer_about_someone_has_a_first_and_a_last_draft(context, serve, answer, monkeypatch, last, reason):
+    patch(monkeypatch, "_drafter._REPEAT_SECONDS", TIMEOUT)
+    patch(monkeypatch, "_drafter._REPEAT_AFTER_FAILURE_SECONDS", TIMEOUT)
+    node, context = scripted(context, serve, [types.SendDraftResponse(), types.SendDraftResponse(), last])
+    model, done = answer(context, CHAT, about=["ben"])
+    wait_until(lambda: len(node.script["SendDraft"]) == 2, "the empty draft has arrived")
+    model.write("text")
+    wait_until(lambda: len(node.script["SendDraft"]) == 1, "the text has arrived")
+    model.write(None)
+    assert getattr(done.exception(TIMEOUT), "reason", None) == reason
+    parts = [request.message.parts[0] for _, request in node.requests]
+    assert [(it.text, list(it.about)) for it in parts[:3]] == [("", ["ben"]), ("text", ["ben"]), ("text", ["ben"])]
+    assert len(node.script["AppendMessage"]) == (1 if reason else 0)
+
+
+def test_an_answer_about_a_new_person_is_stored(context, serve, answer, monkeypatch):
+    patch(monkeypatch, "_drafter._REPEAT_SECONDS", TIMEOUT)
+    node, context = scripted(context, serve, [UNKNOWN, UNKNOWN])
+    model, done = answer(context, CHAT, about=["ben"])
+    wait_until(lambda: len(node.script["SendDraft"]) == 1, "the empty draft has arrived")
+    model.write("text")
+    wait_until(lambda: not node.script["SendDraft"], "the text has arrived")
+    model.write(None)
+    assert done.result(TIMEOUT).seq == 1 and len(node.requests) == 3
+
+
 def test_half_a_surrogate_pair_is_replaced():
     text = AnswerText()
     for chunk in ("\udf75a\ud83c", "b\ud83c"):

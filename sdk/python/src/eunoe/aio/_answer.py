@@ -22,6 +22,7 @@ async def stream_answer(client: Base, message: types.MessageInput, chunks: Async
     drafter = Drafter(client._calls, message, interruption.request)
     try:
         message.parts[0].text = await _read(chunks, drafter, interruption)
+        await drafter.confirm()
         # The drafts are repeated meanwhile, because an append may wait for an election.
         response = await client.services.chat.append_message(types.AppendMessageRequest(message=message))
     except BaseException as error:

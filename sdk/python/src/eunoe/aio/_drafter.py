@@ -30,6 +30,10 @@ class Drafter:
         self._on_refusal = on_refusal
         self._wakes: Queue[None] = Queue()
         self._ended: Queue[None] = Queue()
+        self._confirmed: Queue[None] = Queue()
+        self._is_about_others = bool(message.parts[0].about)
+        self._was_accepted = False
+        self._is_confirming = False
         self._text = ""
         self._is_stopped = False
         self._is_withdrawn = False
@@ -42,6 +46,18 @@ class Drafter:
         if text != self._text:
             self._text = text
             self._wake()
+
+    async def confirm(self) -> None:
+        """Waits for one more draft if that can reveal the erasure of a person in `about`, and raises a refusal.
+
+        The append would store that person again.
+        """
+        if self._is_about_others and self._was_accepted:
+            self._is_confirming = True
+            self._wake()
+            await self._confirmed.get()
+        if self.refusal is not None:
+            raise self.refusal
 
     def stop(self) -> None:
         self._is_stopped = True
@@ -66,18 +82,24 @@ class Drafter:
             self.refusal = error
             self._on_refusal()
         finally:
+            self._confirmed.put(None)
             self._ended.put(None)
 
     async def _send_until_stopped(self) -> None:
         sent = ""
-        repeat_at = math.inf
+        # An empty draft at the start finds out whether the people in `about` are stored.
+        repeat_at = -math.inf if self._is_about_others else math.inf
         while not self._is_stopped:
             started = time.monotonic()
-            if self._text == sent and started < repeat_at:
-                await self._wakes.get(repeat_at - started if sent else None)
+            is_confirming = self._is_confirming
+            if self._text == sent and started < repeat_at and not is_confirming:
+                await self._wakes.get(None if repeat_at == math.inf else repeat_at - started)
                 continue
             sent = self._text
             has_failed = not await self._send(sent)
+            if is_confirming:
+                self._is_confirming = False
+                self._confirmed.put(None)
             repeat_at = started + (_REPEAT_AFTER_FAILURE_SECONDS if has_failed else _REPEAT_SECONDS)
             await sleep(_INTERVAL_SECONDS)
 
@@ -95,10 +117,14 @@ class Drafter:
             connection = await pool.checkout(Attempts(timeout), shard, self._avoid, self._calls.token)
             await connection.channel.unary(_SEND_DRAFT, request, connection.metadata, timeout)
         except EunoeError as error:
+            if error.reason == "ABOUT_UNKNOWN" and not self._was_accepted:
+                # The person is new, not erased, and the append will store them.
+                return True
             failed = pool.report(connection, error)
             if error.reason != "UNIMPLEMENTED" and not self._calls.is_temporary(error):
                 raise
             if not isinstance(error, ResourceExhaustedError):
                 self._avoid = failed
             return False
+        self._was_accepted = True
         return True
