@@ -5,15 +5,16 @@ import secrets
 import warnings
 import weakref
 from collections.abc import AsyncIterable, AsyncIterator, Callable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any, Literal, Self, overload
 
 from .. import _arguments, content, plain, types
 from .._arguments import NEEDS_AUTHOR, invalid
 from .._asyncio_transport import Future
 from .._fold import fold
-from .._person import PERSON_CHANGED
+from .._person import PERSON_CHANGED, subject_of
 from .._target import Target
-from ..errors import EunoeError, FailedPreconditionError
+from ..errors import EunoeError, FailedPreconditionError, NotFoundError
 from . import _start
 from ._base import as_one_person
 from ._chat import Chat
@@ -341,13 +342,27 @@ class Conversation:
 
     async def erase(self, *, urgent: bool = False) -> plain.Erasure:
         """Erases the visitor, with all their conversations."""
-        people = [self._author] if self._author is not None and self._author.kind == VISITOR else self._participants
-        visitors = [person.subject for person in people if person.kind == VISITOR]
+        client = as_one_person(self._client)
+        visitors = await self._visitors(client)
         if len(visitors) != 1:
             raise invalid("author", "the conversation does not have exactly one visitor, so name one as the author")
-        response = await self._client.erase_subject(visitors[0], urgent=urgent)
+        response = await client.erase_subject(visitors[0], urgent=urgent)
         self._abandon(_erased())
         return plain.erasure(response)
+
+    async def _visitors(self, client: Parts) -> list[str]:
+        """Returns the visitor who acts, or else all that the conversation has now."""
+        if self._author is not None and self._author.kind == VISITOR:
+            return [self._author.subject]
+        visitors = [it.subject for it in self._participants if it.kind == VISITOR]
+        caller = subject_of(client._calls.token())
+        if self.id and not (caller and caller in visitors):
+            # A restriction or a withdrawal hides the participants, and must not prevent an erasure.
+            with suppress(FailedPreconditionError, NotFoundError):
+                found = await client.get_conversation(self.id, purpose=self._purpose)
+                if found.content_state == types.ContentState.CONTENT_STATE_OK:
+                    visitors = [it.subject for it in found.participants if it.kind == VISITOR]
+        return [caller] if caller and caller in visitors else visitors
 
     def stop(self) -> None:
         """Removes the handlers and ends the iterators of this object, which stays usable."""
