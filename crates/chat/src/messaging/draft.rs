@@ -8,7 +8,7 @@ use std::time::Duration;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{ConversationState, HeadOf, Parent, ParentRefusal, ParticipantKind, Rejection};
 use eunoe_keyring::Tenant;
-use eunoe_types::{ConversationId, TenantId, limits};
+use eunoe_types::{ConversationId, Kid, TenantId, limits};
 use tokio::time::Instant;
 
 use super::append::{EncryptedMessage, Form};
@@ -67,6 +67,15 @@ fn not_a_bot() -> ApiError {
     )
 }
 
+fn about_unknown() -> ApiError {
+    let message =
+        "a draft can be about only stored people; if an earlier draft was accepted, one of them was erased";
+    ApiError {
+        field: Some("parts[0].about".into()),
+        ..ApiError::precondition("ABOUT_UNKNOWN", message)
+    }
+}
+
 /// Checks what a draft must have beyond a valid message.
 fn validate(message: &MessageInput) -> ApiResult<()> {
     if message.request_id.is_none() {
@@ -111,6 +120,16 @@ impl ChatService {
             .take(tenant, message.conversation, &message.author.subject)?;
         self.context.quota.take(tenant, 1)?;
         let tenant = self.context.known_tenant(tenant).await?;
+        let mut mentioned = self.mentioned_keys(&tenant, &message)?;
+        if mentioned.is_none() {
+            // Another node may have just created a key.
+            self.context.keys.barrier().await?;
+            mentioned = self.mentioned_keys(&tenant, &message)?;
+        }
+        if mentioned.is_none() {
+            // The other checks come first, because after their refusals the finished message would be refused too.
+            message.parts.iter_mut().for_each(|part| part.about.clear());
+        }
         let encrypted = self
             .encrypt_message(&tenant, &mut message, Form::Draft(number))
             .await?;
@@ -127,6 +146,10 @@ impl ChatService {
                 .encrypt_participant(&tenant, &id, conversation_key, author_kid, &message.author)?;
         let section = encrypted.sections.into_iter().next();
         let section = section.ok_or_else(|| ApiError::internal("a draft has no section"))?;
+        // A fence may have replaced one of the keys meanwhile.
+        if !mentioned.is_some_and(|kids| kids.into_iter().all(|kid| section.refs.contains(kid))) {
+            return Err(about_unknown());
+        }
         let draft = EncryptedDraft {
             id: encrypted.id,
             number,
@@ -140,6 +163,15 @@ impl ChatService {
             parent: message.parent.map(|parent| parent.id),
         };
         self.relay(&id, Notice::Draft(Arc::new(draft)))
+    }
+
+    /// Returns the keys of the people whom a draft is about, or `None` if one has none. A draft must not create that
+    /// key: it repeats earlier text, which would then outlive the person's erasure.
+    fn mentioned_keys(&self, tenant: &Tenant, message: &MessageInput) -> ApiResult<Option<Vec<Kid>>> {
+        let about = PartInput::all_about(&message.parts).into_iter();
+        about
+            .map(|subject| self.gate.current_key(tenant, subject))
+            .collect()
     }
 
     /// Makes the checks that the data group would make of the finished message, and refuses a person's draft.

@@ -168,6 +168,7 @@ async fn write_in_every_way(
     let bot = input::participant(ParticipantKind::Bot, canaries.canary("bot"));
     let mut unfinished = canaries.message(conversation, &bot);
     unfinished.parts.truncate(1);
+    unfinished.parts[0].about = vec![visitor.subject.clone()];
     let draft = SendDraftRequest {
         message: Some(unfinished),
         number: 1,

@@ -145,6 +145,7 @@ fn assert_stops_drafts(command: &str, about: Option<&str>) {
         let tenant = Tenant::with_policy(cluster, "stopped").await;
         until_leads_all(cluster, 1).await;
         let bot = Bot::joining(&tenant, 2).await;
+        tenant.chat("bert").await;
         tenant.run("conversation assign --ref anna ida").await;
         let mut tail = RawTail::open(&tenant, "anna", "agent", "ida", 3).await;
         let draft = |text| {
@@ -181,6 +182,30 @@ fn no_draft_arrives_after_a_restriction() {
 #[test]
 fn no_draft_arrives_after_the_restriction_of_a_person_whom_only_drafts_are_about() {
     assert_stops_drafts("subject restrict bert", Some("bert"));
+}
+
+#[test]
+fn no_draft_arrives_after_the_erasure_of_a_person_whom_only_drafts_are_about() {
+    assert_stops_drafts("subject erase bert", Some("bert"));
+}
+
+#[test]
+fn a_draft_does_not_store_an_erased_person_again() {
+    run(async |cluster| {
+        let tenant = Tenant::with_policy(cluster, "mentioned").await;
+        let bot = Bot::joining(&tenant, 1).await;
+        tenant.chat("bert").await;
+        tenant.run("subject erase bert --node 1").await;
+        let mut tail = visitors_tail(&tenant, 2).await;
+
+        let mut draft = bot.answer("Bert lives in");
+        draft.parts[0].about = vec!["bert".to_owned()];
+        let refusal = bot.send(1, draft).await.unwrap_err();
+
+        assert_eq!(refusal, "ABOUT_UNKNOWN message.parts[0].about");
+        assert_eq!(tail.events().await, [""; 0]);
+        tenant.assert_refused("subject show bert", "NOT_FOUND").await;
+    });
 }
 
 #[test]

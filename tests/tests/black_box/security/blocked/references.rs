@@ -74,7 +74,7 @@ const TABLE: &[Row] = &[
     ("EditMessage", "subject", Visitor, [Passes, Fails, Passes, Fails, Fails]),
     ("PutAttachment", "subject", Visitor, [Passes, Passes, Passes, Fails, Fails]),
     ("Typing", "subject", Visitor, [Passes, Fails, Passes, Fails, Fails]),
-    ("SendDraft", "about", Agent, [Passes, Passes, Passes, Creates, Creates]),
+    ("SendDraft", "about", Agent, [Passes, Passes, Passes, Fails, Fails]),
     ("MarkRead", "subject", Visitor, [Serves, Fails, Serves, Fails, Fails]),
     ("SearchMessages", "subject", Visitor, [Serves, Serves, Serves, Passes, Passes]),
     ("ListInbox", "assignee", Agent, [Serves, Passes, Serves, Passes, Passes]),
