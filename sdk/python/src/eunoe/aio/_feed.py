@@ -28,6 +28,9 @@ _SUBSCRIBING = (*_UNTIL_CLOSED, "view")
 _READING = ("message", "annotation")
 EVENTS = (*_SUBSCRIBING, "connection", "error")
 _UNREADABLE = (errors.NotFoundError, errors.PermissionDeniedError, errors.FailedPreconditionError)
+# These can end. A restriction is lifted, and a visitor does not find a conversation until its erasure is cancelled.
+_REVERSIBLE = (errors.NotFoundError, errors.FailedPreconditionError)
+_RECHECK_SECONDS = 15.0
 _PAGE_SIZE = 1_000
 _RETRY_SECONDS = 1.0
 
@@ -47,13 +50,17 @@ async def _raise(error: Exception) -> None:
     raise error
 
 
+def _may_end(refusal: EunoeError) -> bool:
+    return refusal.from_node and isinstance(refusal, _REVERSIBLE)
+
+
 class Feed:
     def __init__(self, client: Chat, target: Target, subject: str) -> None:
         """`subject` is the author's. It is empty if the token names them."""
         self._client = client
         self._target = target
         self._subject = subject
-        # It guards the listeners, `_older` and whether the worker runs. The other fields belong to the worker.
+        # It guards the listeners, `_older`, `_is_refused` and whether the worker runs. The rest belongs to the worker.
         self._lock = threading.RLock()
         self._listeners: list[_Listener] = []
         # The calls of `load_older` that wait for the next page.
@@ -61,12 +68,14 @@ class Feed:
         self._worker: object = None
         self._subscription: Subscription | None = None
         self._has_newcomer = False
+        # Whether only views are left, which are gone and wait for a refusal to end.
+        self._is_refused = False
         self._state: plain.ConnectionState = "stopped"
         self._timeline: Timeline | None = None
 
     @property
     def connection(self) -> plain.ConnectionState:
-        if not (self._of(*_SUBSCRIBING) and self._target.id):
+        if self._is_refused or not (self._of(*_SUBSCRIBING) and self._target.id):
             return "stopped"
         return "connecting" if self._state == "stopped" else self._state
 
@@ -76,6 +85,7 @@ class Feed:
             self._listeners = [*self._listeners, listener]
             if event in _SUBSCRIBING:
                 self._has_newcomer = True
+                self._is_refused = False
                 if self._subscription is None:
                     self._subscription = self.subscribe()
                     spawn(self._run)
@@ -129,19 +139,45 @@ class Feed:
         self._worker = current_worker()
         while (subscription := self._subscription) is not None:
             try:
+                await self._wait_out_refusal(subscription)
                 await self._follow(subscription)
             except EunoeError as error:
                 await self._fail(error)
             finally:
                 subscription.close()
-                self._timeline = None
+                if not self._is_refused:
+                    self._timeline = None
             await self._report_state("stopped", None)
             with self._lock:
                 if not self._of(*_SUBSCRIBING):
                     self._subscription = None
+                    self._timeline = None
                     self._end_older()
                     return
                 self._subscription = self.subscribe()
+
+    async def _wait_out_refusal(self, subscription: Subscription) -> None:
+        """Returns when the conversation is readable again, has a new handler, or has no view."""
+        check_at = time.monotonic() + _RECHECK_SECONDS
+        while self._is_refused and self._of("view"):
+            for loaded in self._take_older():
+                complete(loaded)
+            if (left := check_at - time.monotonic()) > 0:
+                await subscription.idle(left)
+            elif await self._is_readable():
+                break
+            else:
+                check_at = time.monotonic() + _RECHECK_SECONDS
+        self._is_refused = False
+
+    async def _is_readable(self) -> bool:
+        try:
+            found = await self._client.get_conversation(self._target.id, purpose=self._target.purpose)
+        except EunoeError as error:
+            if _may_end(error) or self._client._calls.is_temporary(error):
+                return False
+            raise
+        return found.content_state == types.ContentState.CONTENT_STATE_OK
 
     async def _follow(self, subscription: Subscription) -> None:
         # A page that is read after the first event leaves no gap.
@@ -339,7 +375,10 @@ class Feed:
                 await self._show()
             await self._reset(plain.Reset(cause="gone"))
         await self._show()
-        self._remove(stopped)
+        with self._lock:
+            self._remove([it for it in stopped if it.event != "view" or not _may_end(error)])
+            # A handler that was added meanwhile gets an attempt of its own.
+            self._is_refused = _may_end(error) and all(it in stopped for it in self._of(*_SUBSCRIBING))
         if error.reason != "CLIENT_CLOSED" or self._of("error"):
             await self._report(error)
 

@@ -93,6 +93,12 @@ class Subscription:
             self._due = 0
         return None
 
+    async def idle(self, timeout: float) -> None:
+        """Waits before the first `next`, without subscribing, until a `wake`. Raises if the client is closed."""
+        self._hubs.register(self._events)
+        if isinstance(item := await self._events.get(timeout), EunoeError):
+            raise item
+
     def _subscribe(self) -> None:
         """It is the reader that asks for the token, because the function's answer may depend on who asks."""
         self._hubs.register(self._events)
