@@ -5,7 +5,7 @@ import { test } from "node:test";
 import * as sdk from "../src/node.js";
 import { collect, cuttable, failure } from "./cluster.js";
 import { isSettled, mount } from "./mounted.js";
-import { agent, asVisitor, connectPage, platform, purpose, take, texts, tokenOf, watch } from "./shop.js";
+import { agent, asVisitor, connectPage, platform, purpose, stateOf, take, texts, tokenOf, watch } from "./shop.js";
 
 const deferred = { purpose, current: true, deferCreation: true };
 const chatsOf = (subject: string) => collect(platform.summaries({ purpose, subject }));
@@ -98,4 +98,19 @@ test("a failed creation is repeated with the message, and a loop that waits for 
   assert.equal(named.field, "deferCreation");
   client.close();
   assert.deepEqual(await idle, []);
+});
+
+test("a deferred conversation carries no notice or consent, and uses the one that was recorded when given", async () => {
+  const client = await connectPage(tokenOf("v/agrees"));
+  const news = { ...deferred, purpose: "news" };
+  const consent: sdk.Consent = { purposes: ["news"], method: "checkbox" };
+  for (const [field, late] of [["notice", { notice: "chat" }], ["consent", { notice: "chat", consent }]] as const) {
+    const refusal = { reason: "REQUEST_MALFORMED", field };
+    await assert.rejects(client.conversation({ ...news, ...late }), refusal);
+    const { error } = await mount(client, { ...news, ...late }).until(({ state }) => state !== "loading");
+    assert.deepEqual({ reason: error?.reason, field: error?.field }, refusal);
+  }
+  const chat = await client.conversation(news);
+  await client.consent({ notice: "chat", ...consent });
+  assert.deepEqual([(await chat.send("Hi")).seq, await stateOf("v/agrees")], [1, "CONSENTED"]);
 });

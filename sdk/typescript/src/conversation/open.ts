@@ -22,7 +22,10 @@ export interface ConversationOptions {
   purpose: string;
   /** Opens the newest open conversation that is about the visitor, or creates one if they have none. */
   current?: boolean | undefined;
-  /** With `current`: creates no conversation before the first `send`. Until then, the view is open and empty. */
+  /**
+   * With `current`: creates no conversation before the first `send`. Until then, the view is open and empty. It
+   * excludes `notice` and `consent`.
+   */
   deferCreation?: boolean | undefined;
   /** Creates or opens the conversation with this name among the visitor's own. It is the same in every SDK. */
   ownName?: string | undefined;
@@ -100,6 +103,11 @@ export function checkSettings(settings: ConversationOptions): void {
     throw malformed("a conversation needs exactly one of current, ownName, name, id and ref");
   }
   if (settings.deferCreation && !current) throw malformed("needs the option current", "deferCreation");
+  // By the first message, the notice may have another version, and the consent may be withdrawn.
+  if (settings.deferCreation && (consent !== undefined || notice !== undefined)) {
+    const advice = "record a consent or a notice when the person gives or sees it, or open without deferCreation";
+    throw malformed(`cannot wait for the first message; ${advice}`, consent === undefined ? "notice" : "consent");
+  }
   if (consent !== undefined && notice === undefined) throw malformed("a consent needs its notice", "notice");
   if (typeof author === "string") {
     throw malformed("must not be a string; use visitor(subject), agent(subject) or bot(subject)", "author");
