@@ -9,7 +9,7 @@ import { type ConsentOptions, giveConsent } from "./conversation/consent.js";
 import { OpenConversation } from "./conversation/conversation.js";
 import type { CompleteChange } from "./conversation/copy.js";
 import { Hub } from "./conversation/hub.js";
-import { type ConversationOptions, findOrCreate, isDeferred } from "./conversation/open.js";
+import { type ConversationOptions, type Deferral, findDeferral, findOrCreate } from "./conversation/open.js";
 import { type PlainSummary, summaries, type SummaryOptions } from "./conversation/summaries.js";
 import { BreachService } from "./generated/eunoe/accountability/v1/breach_pb.js";
 import { DocumentService } from "./generated/eunoe/accountability/v1/document_pb.js";
@@ -93,10 +93,10 @@ export function createClient(pool: Pool): Client {
     cluster: bind(pool, ClusterService),
     async conversation(settings, given) {
       const options = acting(given);
-      const open = async (): Promise<Conversation | undefined> =>
-        (await isDeferred(client, settings, options)) ? undefined : findOrCreate(client, settings, options);
-      const stored = await withToken(pool, open, options);
-      return new OpenConversation(client, hub, stored, settings, actorOf(options).person);
+      const open = async (): Promise<Conversation | Deferral> =>
+        (await findDeferral(client, settings, options)) ?? findOrCreate(client, settings, options);
+      const found = await withToken(pool, open, options);
+      return new OpenConversation(client, hub, found, settings, actorOf(options).person);
     },
     consent(settings, given) {
       const options = acting(given);

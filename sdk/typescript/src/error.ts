@@ -99,6 +99,12 @@ export function cancelled(isClosed: boolean): EunoeError {
   return new EunoeError({ code: "ABORTED", reason: "CALL_CANCELLED", description });
 }
 
+/** The visitor of a deferred conversation was erased before its first message. */
+export function erasedBeforeCreation(): EunoeError {
+  const description = "the visitor was erased; open the conversation again to start a new one";
+  return new EunoeError({ code: "FAILED_PRECONDITION", reason: "ERASED", description });
+}
+
 /** No request was sent, because the node could not be reached. */
 export function connectFailed(description: string): EunoeError {
   return new EunoeError({ code: "UNAVAILABLE", reason: "CONNECT_FAILED", description, retryable: true });

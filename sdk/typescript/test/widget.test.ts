@@ -114,3 +114,31 @@ test("a deferred conversation carries no notice or consent, and uses the one tha
   await client.consent({ notice: "chat", ...consent });
   assert.deepEqual([(await chat.send("Hi")).seq, await stateOf("v/agrees")], [1, "CONSENTED"]);
 });
+
+for (const eraser of ["its own call", "the platform"]) {
+  test(`a deferred conversation whose visitor is erased by ${eraser} is gone, and does not store them again`, async () => {
+    const subject = `v/erased by ${eraser}`;
+    await (await asVisitor(subject)).closeConversation();
+    const chat = await (await connectPage(tokenOf(subject))).conversation(deferred);
+    const until = watch(chat);
+    const errors = take(chat, "error", 1);
+    const caller = eraser === "the platform" ? platform.conversation({ ...deferred, author: sdk.visitor(subject) }) : chat;
+    await (await caller).erase();
+    await assert.rejects(chat.send("Hi"), { code: "FAILED_PRECONDITION", reason: "ERASED", outcome: "no_effect" });
+    assert.deepEqual([(await until(() => true)).state, (await errors)[0]?.reason], ["gone", "ERASED"]);
+    await assert.rejects(chat.follow().next(), { reason: "ERASED" });
+    assert.equal(chat.id, "");
+  });
+}
+
+test("a deferred conversation is gone when another person signs in", async () => {
+  let signedIn = "v/leaves";
+  const client = await connectPage(() => tokenOf(signedIn));
+  const chat = await client.conversation(deferred);
+  const until = watch(chat);
+  const errors = take(chat, "error", 1);
+  signedIn = "v/comes";
+  await assert.rejects(chat.send("Hi"), { reason: "PERSON_CHANGED" });
+  assert.deepEqual([(await until(() => true)).state, chat.id], ["gone", ""]);
+  assert.equal((await errors)[0]?.reason, "PERSON_CHANGED");
+});

@@ -6,7 +6,7 @@ import { newRequestId } from "../calls/requests.js";
 import type { CallOptions } from "../calls/settings.js";
 import { withToken } from "../calls/temporary.js";
 import type { Client } from "../client.js";
-import { type EunoeError, malformed } from "../error.js";
+import { erasedBeforeCreation, type EunoeError, malformed } from "../error.js";
 import * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
 import { ErasureReason, ErasureState } from "../generated/eunoe/erasure/v1/erasure_pb.js";
 import { agent, byId, visitor } from "../input.js";
@@ -17,7 +17,7 @@ import { Feed, type FeedEvent } from "./feed.js";
 import { fold } from "./fold.js";
 import { Follower, type FollowOptions } from "./follow.js";
 import type { ConnectionState, Hub } from "./hub.js";
-import { type ConversationOptions, findOrCreate } from "./open.js";
+import { type ConversationOptions, createDeferred, type Deferral } from "./open.js";
 import {
   iso,
   type Label,
@@ -90,12 +90,13 @@ export class OpenConversation {
   #connection: ConnectionState = "stopped";
   #feed: Feed | undefined;
   #timeline: Timeline | undefined;
+  /** It exists while a first message may create the conversation. */
+  #deferral: Deferral | undefined;
 
-  /** Without `stored`, the first message creates the conversation. */
   constructor(
     client: Client,
     hub: Hub,
-    stored: pb.Conversation | undefined,
+    found: pb.Conversation | Deferral,
     settings: ConversationOptions,
     opener?: Person,
   ) {
@@ -108,7 +109,8 @@ export class OpenConversation {
     this.#target = { conversation: byId(""), purpose };
     this.#author = author;
     this.#participants = [visitor(subOf(opener) ?? "")];
-    if (stored) this.#adopt(stored);
+    if ("id" in found) this.#adopt(found);
+    else this.#deferral = found;
   }
 
   /** The state of the stream of events. It is `stopped` while no handler needs one. */
@@ -279,6 +281,7 @@ export class OpenConversation {
     // A message that arrived after the erasure could store the visitor again.
     await this.#sender.queue;
     const { erasure, ticket } = await this.#client.erasures.request({ ...request, target }, this.#bind(options));
+    if (this.id === "") this.#abandon();
     const { id: erasureId, state, braked, holdEndTime } = erasure;
     return {
       erasureId,
@@ -302,12 +305,25 @@ export class OpenConversation {
   /** The sender makes one such call at a time. */
   async #locate(options: CallOptions): Promise<Address> {
     if (this.id !== "") return this.#address();
-    this.#adopt(await withToken(this.#hub.pool, () => findOrCreate(this.#client, this.#settings, options), options));
+    const create = async (): Promise<pb.Conversation | undefined> =>
+      this.#deferral && createDeferred(this.#client, this.#settings, this.#deferral, options);
+    const stored = await withToken(this.#hub.pool, create, options);
+    if (stored === undefined) {
+      this.#abandon();
+      throw erasedBeforeCreation();
+    }
+    this.#adopt(stored);
     if (this.#feed?.isStopped === false) {
       this.#feed.onConnection("connecting");
       this.#feed.poll();
     }
     return this.#address();
+  }
+
+  /** Ends a conversation that was never created, because creating it would store an erased visitor again. */
+  #abandon(): void {
+    this.#deferral = undefined;
+    this.#feed?.end(erasedBeforeCreation());
   }
 
   /** Only an agent's token can open a conversation before its person takes part. */
@@ -348,6 +364,8 @@ export class OpenConversation {
     const feed = new Feed(this.#hub, this.#client.chat, this.#target, this.#person, this.#plain, report);
     this.#feed = feed;
     if (!feed.isWaiting) connection("connecting");
+    // The caller has yet to add its handler.
+    else if (this.#deferral === undefined) queueMicrotask(() => this.#abandon());
     return feed;
   }
 

@@ -1,5 +1,5 @@
 // One subscription for all handlers of a conversation. It starts now, and a handler reads earlier messages in pages.
-import { acting, Actor, type Person } from "../calls/actor.js";
+import { acting, Actor, differ, type Person, personChanged } from "../calls/actor.js";
 import type { CallOptions } from "../calls/settings.js";
 import { fromThrown } from "../calls/status.js";
 import { isTemporary, pause } from "../calls/temporary.js";
@@ -101,8 +101,10 @@ export class Feed implements Subscriber {
     private readonly plain: (message: pb.Message) => PlainMessage,
     private readonly report: { connection: (state: ConnectionState) => void; error: (error: EunoeError) => void },
   ) {
-    // The hub stops only its subscribers.
-    if (this.isWaiting) hub.pool.running.add(this.stop);
+    if (!this.isWaiting) return;
+    // The hub stops and dismisses only its subscribers.
+    hub.pool.running.add(this.stop);
+    hub.pool.tokens?.watchers.add(this.#onPerson);
   }
 
   get isStopped(): boolean {
@@ -145,9 +147,22 @@ export class Feed implements Subscriber {
     this.#listeners.clear();
     this.#start();
     this.hub.pool.running.delete(this.stop);
+    this.hub.pool.tokens?.watchers.delete(this.#onPerson);
     this.hub.remove(this);
     this.report.connection("stopped");
   };
+
+  readonly #onPerson = (person: Person): void => {
+    if (this.isWaiting && differ(this.person, person)) this.end(personChanged());
+  };
+
+  /** Reports that nothing is readable, and stops. */
+  end(error: EunoeError): void {
+    if (this.isStopped) return;
+    this.#emit("reset", { cause: "gone" });
+    this.report.error(error);
+    this.stop();
+  }
 
   /** Subscribes now, also if the conversation is closed and waits for its next check. */
   poll(): void {
@@ -216,7 +231,7 @@ export class Feed implements Subscriber {
   onError(error: EunoeError): void {
     if (this.isStopped) return;
     const isRefused = !error.retryable && error.fromNode && UNREADABLE.includes(error.code);
-    if (isRefused || error.reason === "PERSON_CHANGED") this.#emit("reset", { cause: "gone" });
+    if (isRefused || error.reason === "PERSON_CHANGED") return this.end(error);
     this.report.error(error);
     if (!error.retryable) this.stop();
   }

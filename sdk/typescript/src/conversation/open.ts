@@ -84,15 +84,44 @@ export async function findOrCreate(
   }
 }
 
-/** Whether the conversation is left for the first message to create. */
-export async function isDeferred(
+/** A conversation that is left for the first message to create. */
+export interface Deferral {
+  /** Whether the visitor was stored at the opening. If they no longer are, they have been erased. */
+  wasStored: boolean;
+}
+
+export async function findDeferral(
   client: Client,
   settings: ConversationOptions,
   options: CallOptions,
-): Promise<boolean> {
+): Promise<Deferral | undefined> {
   checkSettings(settings);
-  if (!settings.deferCreation) return false;
-  return (await findCurrent(client, settings, options)).open === undefined;
+  if (!settings.deferCreation) return undefined;
+  const { open } = await findCurrent(client, settings, options);
+  return open ? undefined : { wasStored: await isStored(client, settings, options) };
+}
+
+/** Returns nothing if the visitor has been erased since the opening. */
+export async function createDeferred(
+  client: Client,
+  settings: ConversationOptions,
+  { wasStored }: Deferral,
+  options: CallOptions,
+): Promise<pb.Conversation | undefined> {
+  if (wasStored && !(await isStored(client, settings, options))) return undefined;
+  return findOrCreate(client, settings, options);
+}
+
+async function isStored(client: Client, settings: ConversationOptions, options: CallOptions): Promise<boolean> {
+  const request = { purpose: settings.purpose, subject: settings.author?.subject, ownOnly: true, pageSize: 1 };
+  try {
+    await client.desk.listSummaries(request, options);
+    return true;
+  } catch (thrown) {
+    const { code, reason } = fromThrown(thrown);
+    if (code !== "NOT_FOUND" && code !== "FAILED_PRECONDITION") throw thrown;
+    return code !== "NOT_FOUND" && reason !== "ERASED";
+  }
 }
 
 export function checkSettings(settings: ConversationOptions): void {

@@ -7,7 +7,7 @@ import { type Consent, giveConsent } from "../conversation/consent.js";
 import type { OpenConversation } from "../conversation/conversation.js";
 import { GONE, type LiveView, LOADING, NOT_CREATED } from "../conversation/events.js";
 import type { ConnectionState } from "../conversation/hub.js";
-import { checkSettings, type ConversationOptions, isDeferred, UNPROMPTED } from "../conversation/open.js";
+import { checkSettings, type ConversationOptions, findDeferral, UNPROMPTED } from "../conversation/open.js";
 import type { EunoeError } from "../error.js";
 import { warn } from "../warn.js";
 import { type Outbox, outboxOf, type Reader } from "./outbox.js";
@@ -96,8 +96,8 @@ export class Visit implements Reader, Status {
     checkSettings(this.settings);
     if (this.#agreement) await this.#record(this.#agreement);
     if (deferCreation && !outbox.hasWork) {
-      const isMissing = await this.#call(() => isDeferred(client, this.settings, outbox.options));
-      if (isMissing && !outbox.hasWork) {
+      const deferral = await this.#call(() => findDeferral(client, this.settings, outbox.options));
+      if (deferral && !outbox.hasWork) {
         this.#isDeferred = true;
         return this.#set({ view: NOT_CREATED, connection: "stopped" });
       }
