@@ -222,3 +222,43 @@ test("an answer without text, with other chunks, without end or by a person is r
   assert.equal((await failure(chat.streamAnswer(["x"]))).field, "author");
   assert.deepEqual(appends, []);
 });
+
+for (const [name, chunk] of [["before its first chunk", ""], ["after a draft", "At home"]] as const) {
+  test(`an answer is not stored if a person whom it is about is erased ${name}`, async () => {
+    const other = `v/other ${name}`;
+    await asVisitor(other);
+    let accept = () => {};
+    const accepted = new Promise<void>((resolve) => (accept = resolve));
+    const { until, bot, appends, source } = await meet(`v/asks ${name}`, async (method, pass) => {
+      const response = await pass();
+      if (method === "SendDraft") accept();
+      return response;
+    });
+    const answering = failure(bot.streamAnswer(source, { about: [other] }));
+    source.write(chunk);
+    await (chunk ? until(hasDraft(chunk)) : accepted);
+    await erase(other);
+    // Without more text, only the draft before the append can notice the erasure.
+    if (chunk) source.end();
+    else source.write("At home");
+    const { reason, outcome } = await answering;
+    assert.deepEqual([reason, outcome, appends, source.isClosed], ["ABOUT_UNKNOWN", "no_effect", [], !chunk]);
+    assert.deepEqual(onScreen(await until(hasNoDraft)), []);
+  });
+}
+
+test("an answer about a new person is stored, and so is one whose last draft is lost", async () => {
+  let isDown = false;
+  const { chat, until, client, bot, source } = await meet("v/mentions", (method, pass) =>
+    method === "SendDraft" && isDown ? Promise.reject(new TypeError("offline")) : pass(),
+  );
+  const about = ["v/new"];
+  await client.chat.streamAnswer({ conversationId: chat.id, purpose, author, about }, ["First"]);
+  const answering = bot.streamAnswer(source, { about });
+  source.write("Second");
+  await until(hasDraft("Second"));
+  isDown = true;
+  source.end();
+  await answering;
+  assert.deepEqual(texts(await chat.history()), ["First", "Second"]);
+});

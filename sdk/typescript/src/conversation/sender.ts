@@ -62,6 +62,8 @@ export interface Address {
 interface Outgoing extends Omit<Draft, "text" | "parts"> {
   parts: Part[];
   annotation?: { name: string; value: string };
+  /** Runs when it is the message's turn, and prevents the append by failing. */
+  check?: () => Promise<void>;
 }
 
 /** Copies the argument of `send`. Of a message that was read, the text is sent without the parts that repeat it. */
@@ -97,8 +99,8 @@ export class Sender {
     checkKeys({ name: "the answer's options", keys, isOfMessage: true }, settings);
     const { requestId, about, private: isPrivate, parentId } = settings;
     const input = { ...address, requestId, about, private: isPrivate, parentMessageId: parentId };
-    return streamAnswer(this.pool, input, chunks, options, (message) =>
-      this.#enqueue({ parts: message.parts, requestId: message.requestId, private: isPrivate, parentId }, options),
+    return streamAnswer(this.pool, input, chunks, options, ({ parts, requestId: id }, check) =>
+      this.#enqueue({ parts, requestId: id, private: isPrivate, parentId, check }, options),
     );
   }
 
@@ -135,6 +137,7 @@ export class Sender {
         const id = await withToken(pool, () => chat.upload(header, file, options), options);
         parts.push(attachment({ id, name: file.name, contentType: file.type || "application/octet-stream" }));
       }
+      await outgoing.check?.();
       const message = { ...address, requestId, parts, annotation, private: outgoing.private, parentMessageId };
       return plainAck(await withToken(pool, () => chat.append(message, options), options));
     } catch (thrown) {

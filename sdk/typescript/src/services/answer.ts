@@ -25,13 +25,13 @@ export interface AnswerInput
   about?: readonly string[] | undefined;
 }
 
-/** Sends drafts until `store` has returned, which gets the finished message. */
+/** Sends drafts until `store` has returned. It gets the finished message, and awaits `check` just before its append. */
 export async function streamAnswer<Ack>(
   pool: Pool,
   { about: given = [], ...fields }: AnswerInput,
   chunks: Chunks,
   options: CallOptions,
-  store: (message: MessageInput) => Promise<Ack>,
+  store: (message: MessageInput, check: () => Promise<void>) => Promise<Ack>,
 ): Promise<Ack> {
   const message = prepare(MessageInputSchema, fields, pool.tenant);
   if (message.author?.kind !== ParticipantKind.BOT) throw malformed('must be a bot, such as bot("bot/1")', "author");
@@ -44,20 +44,17 @@ export async function streamAnswer<Ack>(
   const interrupt = (error: EunoeError): void =>
     source.interrupt(amend(error, { outcome: "no_effect", requestId: message.requestId }));
   const cancel = (): void => interrupt(cancelled(pool.isClosed));
-  let isRefused = false;
-  const drafter = new Drafter(pool, message, about, options, (error) => {
-    isRefused = true;
-    interrupt(error);
-  });
+  const drafter = new Drafter(pool, message, about, options, interrupt);
   options.signal?.addEventListener("abort", cancel);
   pool.running.add(cancel);
   if (options.signal?.aborted || pool.isClosed) cancel();
+  else drafter.start();
   try {
     const whole = await source.read((soFar) => drafter.show(soFar));
     if (whole === "") throw emptyAnswer(message.requestId);
-    return await store({ ...message, parts: [{ ...text(whole), about }] });
+    return await store({ ...message, parts: [{ ...text(whole), about }] }, () => drafter.check());
   } catch (error) {
-    if (!isRefused) await drafter.withdraw();
+    await drafter.withdraw();
     throw error;
   } finally {
     drafter.stop();

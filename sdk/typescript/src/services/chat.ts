@@ -97,7 +97,10 @@ export function bindChat(pool: Pool): Chat {
     async streamAnswer(init, chunks, given) {
       const options = acting(given);
       checkAppendOptions(options);
-      return streamAnswer(pool, init, chunks, options, (message) => append(message, options));
+      return streamAnswer(pool, init, chunks, options, async (message, check) => {
+        await check();
+        return append(message, options);
+      });
     },
     async editMessage(init, given) {
       const options = acting(given);

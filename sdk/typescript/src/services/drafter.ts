@@ -4,7 +4,7 @@ import type { CallOptions } from "../calls/settings.js";
 import { fromThrown } from "../calls/status.js";
 import { isTemporary } from "../calls/temporary.js";
 import { unary } from "../calls/unary.js";
-import type { EunoeError } from "../error.js";
+import { amend, type EunoeError } from "../error.js";
 import { ChatService, type MessageInput } from "../generated/eunoe/chat/v1/chat_pb.js";
 import { sleep } from "../hook/retry.js";
 import { text as textPart } from "../input.js";
@@ -17,6 +17,7 @@ const ATTEMPT_MS = 2_000;
 const BYTES_MAX = 32 * 1024;
 /** The append may still succeed after these. */
 const WITHOUT_DRAFTS = ["UNIMPLEMENTED", "UPGRADE_UNDER_WAY"];
+const ABOUT_UNKNOWN = "ABOUT_UNKNOWN";
 
 /** Returns the longest start of `text` that a draft can have. The next chunk may complete its last character. */
 function draftable(text: string): string {
@@ -25,12 +26,18 @@ function draftable(text: string): string {
 }
 
 export class Drafter {
+  /** Why a node has refused a draft for good. */
+  #refusal: EunoeError | undefined;
   readonly #stopped = new AbortController();
   #text = "";
   #number = 0;
-  /** Ends the wait for more text. */
-  #idle: AbortController | undefined;
+  /** Ends the wait for the next draft. */
+  #idle: { wake: AbortController; endsWithText: boolean } | undefined;
   #running: Promise<void> | undefined;
+  #isSending = false;
+  #wasAccepted = false;
+  /** It exists while `check` waits. */
+  #onChecked: (() => void) | undefined;
 
   constructor(
     private readonly pool: Pool,
@@ -41,22 +48,42 @@ export class Drafter {
     private readonly onRefusal: (error: EunoeError) => void,
   ) {}
 
+  /** Learns with an empty draft whether the people in `about` are stored, before a slow source has any text. */
+  start(): void {
+    if (this.about.length > 0) this.#running = this.#run();
+  }
+
   /** Sets the whole text so far. */
   show(text: string): void {
     this.#text = text;
-    this.#idle?.abort();
+    if (this.#idle?.endsWithText) this.#idle.wake.abort();
     if (this.#running === undefined && draftable(text) !== "") this.#running = this.#run();
+  }
+
+  /** Fails if one more draft shows that a person in `about` has been erased. An append would store them again. */
+  async check(): Promise<void> {
+    if (this.about.length === 0) return;
+    if (!this.#stopped.signal.aborted && (this.#wasAccepted || this.#isSending)) {
+      await new Promise<void>((resolve) => {
+        this.#onChecked = resolve;
+        this.#idle?.wake.abort();
+      });
+    }
+    if (this.#refusal) throw this.#refusal;
   }
 
   stop(): void {
     this.#stopped.abort();
-    this.#idle?.abort();
+    this.#idle?.wake.abort();
+    this.#endCheck();
   }
 
   /** Stops, and tries to take the draft off the readers' screens. */
   async withdraw(): Promise<void> {
     this.stop();
     if (this.#running === undefined || this.pool.isClosed) return;
+    // After any other refusal, this draft would be refused too.
+    if (this.#refusal && this.#refusal.reason !== ABOUT_UNKNOWN) return;
     await this.#running;
     await sleep(GAP_MS);
     // Naming a person who has just been erased would store them again.
@@ -67,31 +94,47 @@ export class Drafter {
     const { signal } = this.#stopped;
     for (let failures = 0; !signal.aborted; ) {
       const text = draftable(this.#text);
-      try {
-        await this.#send(text, this.about, signal);
-        if (this.#stopped.signal.aborted) return;
+      const isLast = this.#onChecked !== undefined;
+      this.#isSending = true;
+      const error = await this.#send(text, this.about, signal).then(() => undefined, fromThrown);
+      this.#isSending = false;
+      if (this.#stopped.signal.aborted) return;
+      if (error && this.#isFinal(error)) {
+        this.#refusal = amend(error, { outcome: "no_effect" });
+        this.stop();
+        return this.onRefusal(error);
+      }
+      this.#wasAccepted ||= error === undefined;
+      if (isLast || !this.#wasAccepted) this.#endCheck();
+      await sleep(GAP_MS, signal);
+      if (error) {
+        const delayMs = Math.max(error.retryAfterMs ?? 0, GAP_MS * 2 ** failures++);
+        await this.#rest(Math.min(REPEAT_MS, delayMs), false);
+      } else {
         failures = 0;
-        await sleep(GAP_MS, signal);
-        await this.#awaitChange(text);
-      } catch (thrown) {
-        if (this.#stopped.signal.aborted) return;
-        const error = fromThrown(thrown);
-        if (!isTemporary(this.pool, error) && !WITHOUT_DRAFTS.includes(error.reason)) {
-          this.stop();
-          return this.onRefusal(error);
-        }
-        await sleep(Math.min(REPEAT_MS, Math.max(error.retryAfterMs ?? 0, GAP_MS * 2 ** failures++)), signal);
+        const isFull = this.#text.length > text.length + 1;
+        if (draftable(this.#text) === text) await this.#rest(REPEAT_MS, !isFull);
       }
     }
   }
 
-  /** Returns at the latest when `sent` must be repeated. */
-  async #awaitChange(sent: string): Promise<void> {
-    if (this.#stopped.signal.aborted || draftable(this.#text) !== sent) return;
-    const idle = new AbortController();
-    const isFull = this.#text.length > sent.length + 1;
-    this.#idle = isFull ? undefined : idle;
-    await sleep(REPEAT_MS - GAP_MS, isFull ? this.#stopped.signal : idle.signal);
+  #isFinal(error: EunoeError): boolean {
+    // A person who was known earlier has been erased. Any other is new, and the append stores them.
+    if (error.reason === ABOUT_UNKNOWN) return this.#wasAccepted;
+    return !isTemporary(this.pool, error) && !WITHOUT_DRAFTS.includes(error.reason);
+  }
+
+  #endCheck(): void {
+    this.#onChecked?.();
+    this.#onChecked = undefined;
+  }
+
+  /** Waits for what the gap has left of `delayMs`, unless a draft is needed sooner. */
+  async #rest(delayMs: number, endsWithText: boolean): Promise<void> {
+    if (this.#stopped.signal.aborted || this.#onChecked) return;
+    const wake = new AbortController();
+    this.#idle = { wake, endsWithText };
+    await sleep(delayMs - GAP_MS, wake.signal);
     this.#idle = undefined;
   }
 
