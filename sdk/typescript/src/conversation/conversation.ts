@@ -6,7 +6,7 @@ import { newRequestId } from "../calls/requests.js";
 import type { CallOptions } from "../calls/settings.js";
 import { withToken } from "../calls/temporary.js";
 import type { Client } from "../client.js";
-import { erasedBeforeCreation, type EunoeError, malformed } from "../error.js";
+import { erasedBeforeCreation, type EunoeError, malformed, present } from "../error.js";
 import * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
 import { ErasureReason, ErasureState } from "../generated/eunoe/erasure/v1/erasure_pb.js";
 import { agent, byId, visitor } from "../input.js";
@@ -27,6 +27,7 @@ import {
   type PlainMessage,
   plainMessage,
 } from "./plain.js";
+import { Recheck } from "./recheck.js";
 import {
   type Edit,
   editFields,
@@ -90,6 +91,8 @@ export class OpenConversation {
   #connection: ConnectionState = "stopped";
   #feed: Feed | undefined;
   #timeline: Timeline | undefined;
+  /** It runs while the view is `gone`. */
+  readonly #recheck: Recheck;
   /** It exists while a first message may create the conversation. */
   #deferral: Deferral | undefined;
 
@@ -105,6 +108,9 @@ export class OpenConversation {
     this.#client = client;
     this.#sender = new Sender(hub.pool, client.chat, (options) => this.#locate(options));
     this.#hub = hub;
+    const isReadable = async (signal: AbortSignal): Promise<boolean> =>
+      (await this.#read({ signal })).contentState === pb.ContentState.OK;
+    this.#recheck = new Recheck(hub.pool, isReadable, () => void this.#startView());
     this.#person = author === undefined ? opener : undefined;
     this.#target = { conversation: byId(""), purpose };
     this.#author = author;
@@ -251,9 +257,8 @@ export class OpenConversation {
   stop(): void {
     for (const follower of this.#followers) follower.stop();
     for (const handlers of Object.values(this.#handlers)) handlers.clear();
-    this.#timeline?.stop();
+    this.#stopView();
     this.#feed?.stop();
-    this.#timeline = undefined;
   }
 
   /** Closes the conversation permanently and for everyone, after the messages that wait to be sent. */
@@ -337,6 +342,10 @@ export class OpenConversation {
     return this.#person === undefined ? acting(options) : acting(options, new Actor(this.#person));
   }
 
+  async #read(options: CallOptions | undefined): Promise<pb.Conversation> {
+    return present((await this.#client.chat.getConversation(this.#target, this.#bind(options))).conversation);
+  }
+
   async #list(view: pb.ListMessagesRequest["view"], options?: CallOptions): Promise<PlainMessage[]> {
     const all: PlainMessage[] = [];
     if (this.id === "") return all;
@@ -357,6 +366,7 @@ export class OpenConversation {
       if (state !== this.#connection) this.#handlers.connection.emit((this.#connection = state));
     };
     const error = (cause: EunoeError): void => {
+      this.#recheck.noteError(cause);
       if (this.#handlers.error.size === 0) warn(`a conversation's events have stopped: ${cause.message}`);
       this.#handlers.error.emit(cause);
     };
@@ -372,16 +382,27 @@ export class OpenConversation {
   #watch(handler: (view: LiveView) => void): () => void {
     const { view: handlers } = this.#handlers;
     const remove = handlers.add(handler);
-    if (this.#timeline?.feed.isStopped !== false) {
-      this.#timeline?.stop();
-      this.#timeline = new Timeline(this.#runningFeed(), this.#self()?.subject, (view) => handlers.emit(view));
-    }
-    notify(handler, this.#timeline.view);
+    const timeline = this.#timeline?.feed.isStopped === false ? this.#timeline : this.#startView();
+    notify(handler, timeline.view);
     return () => {
       remove();
-      if (handlers.size > 0) return;
-      this.#timeline?.stop();
-      this.#timeline = undefined;
+      if (handlers.size === 0) this.#stopView();
     };
+  }
+
+  #startView(): Timeline {
+    this.#stopView();
+    const show = (view: LiveView): void => {
+      if (view.state === "gone" && this.id !== "") this.#recheck.start();
+      else this.#recheck.stop();
+      this.#handlers.view.emit(view);
+    };
+    return (this.#timeline = new Timeline(this.#runningFeed(), this.#self()?.subject, show));
+  }
+
+  #stopView(): void {
+    this.#recheck.stop();
+    this.#timeline?.stop();
+    this.#timeline = undefined;
   }
 }

@@ -5,7 +5,7 @@ import type { PlainDraft, PlainMessage, PlainParticipant, PlainReadMarker } from
 
 /** What a page shows of a conversation. Each change gives a new object. */
 export interface ConversationView {
-  /** `gone` if it is erased, or may no longer be read. It then has no messages. */
+  /** `gone` while it is erased or may not be read. It then has no messages, and is checked every 15 seconds. */
   state: "loading" | "open" | "closed" | "gone";
   /** The newest messages without a gap, oldest first, each with its current content and annotations. */
   messages: readonly PlainMessage[];

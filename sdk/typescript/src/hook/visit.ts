@@ -126,6 +126,8 @@ export class Visit implements Reader, Status {
     conversation.on("connection", (connection) => this.#set({ connection }));
     conversation.on("error", (error) => error.retryable || this.#set({ error }));
     conversation.on("view", (view) => {
+      // The refusal has ended.
+      if (this.view.state === "gone" && view.state !== "gone") this.error = undefined;
       // The first message must not take the page back to `loading`.
       if (view.state !== "loading" || this.view !== NOT_CREATED) this.#set({ view });
     });
