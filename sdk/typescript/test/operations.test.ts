@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 import * as sdk from "../src/node.js";
 import { collect, failure } from "./cluster.js";
-import { asVisitor, clients, path, platform, purpose, take, texts } from "./shop.js";
+import { asVisitor, clients, cluster, path, platform, purpose, take, tenant, texts } from "./shop.js";
 
 test("parts are read as they were sent, and messages and annotations name their author", async () => {
   const chat = await asVisitor("v/1");
@@ -133,4 +133,27 @@ test("a common mistake names its argument once, and says what to do", async () =
     assert.deepEqual([error.code, error.field], ["INVALID_ARGUMENT", field], error.message);
     assert.match(error.description, advice);
   }
+});
+
+test("a second visitor erases themselves, and an object from before they joined erases nobody", async () => {
+  const first = await asVisitor("v/first");
+  await first.send("First");
+  const { id } = first;
+  const bot = await platform.conversation({ purpose, id, author: sdk.bot("bot/1") });
+  await platform.desk.addParticipant({ conversation: sdk.byId(id), purpose, participant: sdk.visitor("v/second") });
+  const second = await asVisitor("v/second", { name: undefined, id });
+  const own = await asVisitor("v/second");
+  await own.send("Second");
+  assert.equal((await failure(bot.erase())).field, "author");
+  await second.erase();
+  const stateOf = async (chat: sdk.OpenConversation) =>
+    (await platform.chat.getConversation({ conversation: sdk.byId(chat.id), purpose })).conversation?.contentState;
+  assert.deepEqual([await stateOf(first), await stateOf(own)], [sdk.ContentState.OK, sdk.ContentState.ERASED]);
+});
+
+test("a platform erases a restricted visitor, and a repeated call is the same erasure", async () => {
+  const chat = await platform.conversation({ purpose, id: (await asVisitor("v/restricted")).id });
+  await cluster.eunoe("subject", "restrict", "v/restricted", "--tenant", tenant);
+  const { erasureId } = await chat.erase();
+  assert.equal((await chat.erase()).erasureId, erasureId);
 });

@@ -40,6 +40,7 @@ import {
 import { type Address, type AnnotationDraft, type AnswerOptions, type Draft, draftOf, Sender } from "./sender.js";
 import { Timeline } from "./timeline.js";
 import { Typist } from "./typist.js";
+import { findVisitor } from "./visitor.js";
 
 const EVENTS = ["message", "annotation", "change", "reset", "typing", "closed", "view", "connection", "error"];
 
@@ -82,6 +83,8 @@ export class OpenConversation {
     return this.#client.chat.typing(notice, this.#bind({ signal }));
   });
   readonly #erasureRequestId = newRequestId();
+  /** A repeated `erase` must not choose another visitor. */
+  #toErase: string | undefined;
   readonly #hub: Hub;
   readonly #handlers = {
     view: new Handlers<LiveView>(),
@@ -270,20 +273,18 @@ export class OpenConversation {
 
   /**
    * Erases the visitor at their request, with all their conversations in this tenant, not only this one. The
-   * visitor is the `author` if that is one, and otherwise the conversation's only visitor.
+   * visitor is the `author` or the token's person if that is one, and otherwise the conversation's only visitor.
    */
   async erase(settings: { urgent?: boolean } = {}, options?: CallOptions): Promise<PlainErasure> {
     checkKeys({ name: "the erasure's options", keys: ["urgent"] }, settings);
-    const people = this.#author?.kind === pb.ParticipantKind.VISITOR ? [this.#author] : this.#participants;
-    const visitors = people.filter(({ kind }) => kind === pb.ParticipantKind.VISITOR);
-    const [subject, ...others] = visitors.map((it) => it.subject);
-    if (!subject || others.length > 0) {
-      throw malformed("the conversation does not name exactly one visitor; open it with one as author", "author");
-    }
+    // A message that arrived after the erasure could store the visitor again.
+    await this.#sender.queue;
+    const read = async (): Promise<pb.Conversation | undefined> => (this.id === "" ? undefined : this.#read(options));
+    this.#toErase ??= await findVisitor(this.#self(), this.#participants, read);
     const { urgent } = settings;
     const request = { requestId: this.#erasureRequestId, reason: ErasureReason.SUBJECT_REQUEST, urgent };
-    const target = { case: "subject", value: subject } as const;
-    // A message that arrived after the erasure could store the visitor again.
+    const target = { case: "subject", value: this.#toErase } as const;
+    // More messages may have been sent during the read.
     await this.#sender.queue;
     const { erasure, ticket } = await this.#client.erasures.request({ ...request, target }, this.#bind(options));
     if (this.id === "") this.#abandon();
