@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextvars
+import functools
 import math
 import queue
 import threading
@@ -152,7 +153,7 @@ class Stream(Generic[Response]):
 
 class Channel:
     def __init__(self, address: str, tls: Tls, context: Context) -> None:
-        self._open = lambda: grpc.secure_channel(f"dns:///{address}", tls.for_grpc(), options(context))
+        self._open = functools.partial(grpc.secure_channel, f"dns:///{address}", tls.for_grpc(), options(context))
         self._channel = self._open()
         self._lock = threading.Lock()
         self._is_closed = False
