@@ -172,6 +172,23 @@ def test_a_final_refusal_closes_an_endless_source(context, client, chat, tail, a
     assert model.closed.is_set() and stored(client, chat) == []
 
 
+def test_the_erasure_of_a_person_in_about_stops_the_answer(context, client, chat, tail, answer):
+    model, done = answer(context, chat, about=["ben"])
+    model.write("Ben is new", None)
+    done.result(TIMEOUT)
+    assert stored(client, chat) == ["Ben is new"]
+    model, done = answer(context, chat, about=["ben"])
+    # The second draft shows that the bot has the response to the first.
+    for chunk, text in (("Ben", "Ben"), (" lives at", "Ben lives at")):
+        model.write(chunk)
+        until_draft(tail, text)
+    erasure = client.erase_subject("ben").erasure
+    client.wait_for_erasure(erasure.id, timeout=TIMEOUT, state="fenced")
+    model.write(None)
+    assert done.exception(TIMEOUT).reason == "ABOUT_UNKNOWN"
+    assert model.closed.is_set() and stored(client, chat) == [""]
+
+
 def test_with_asyncio_a_final_refusal_ends_the_wait_for_a_silent_source(context, client, chat):
     async def run():
         async with eunoe.AsyncClient(context) as own, asyncio.timeout(TIMEOUT):
@@ -282,6 +299,7 @@ UNKNOWN = status("FAILED_PRECONDITION", "ABOUT_UNKNOWN", "no_effect")
 def test_an_answer_about_someone_has_a_first_and_a_last_draft(context, serve, answer, monkeypatch, last, reason):
     patch(monkeypatch, "_drafter._REPEAT_SECONDS", TIMEOUT)
     patch(monkeypatch, "_drafter._REPEAT_AFTER_FAILURE_SECONDS", TIMEOUT)
+    patch(monkeypatch, "_drafter._ATTEMPT_SECONDS", TIMEOUT)
     node, context = scripted(context, serve, [types.SendDraftResponse(), types.SendDraftResponse(), last])
     model, done = answer(context, CHAT, about=["ben"])
     wait_until(lambda: len(node.script["SendDraft"]) == 2, "the empty draft has arrived")
@@ -296,6 +314,7 @@ def test_an_answer_about_someone_has_a_first_and_a_last_draft(context, serve, an
 
 def test_an_answer_about_a_new_person_is_stored(context, serve, answer, monkeypatch):
     patch(monkeypatch, "_drafter._REPEAT_SECONDS", TIMEOUT)
+    patch(monkeypatch, "_drafter._ATTEMPT_SECONDS", TIMEOUT)
     node, context = scripted(context, serve, [UNKNOWN, UNKNOWN])
     model, done = answer(context, CHAT, about=["ben"])
     wait_until(lambda: len(node.script["SendDraft"]) == 1, "the empty draft has arrived")
