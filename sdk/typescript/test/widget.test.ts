@@ -100,7 +100,7 @@ test("a failed creation is repeated with the message, and a loop that waits for 
   assert.deepEqual(await idle, []);
 });
 
-test("a deferred conversation carries no notice or consent, and uses the one that was recorded when given", async () => {
+test("a deferred conversation carries no notice or consent, and uses one that is recorded when given", async () => {
   const client = await connectPage(tokenOf("v/agrees"));
   const news = { ...deferred, purpose: "news" };
   const consent: sdk.Consent = { purposes: ["news"], method: "checkbox" };
@@ -116,14 +116,14 @@ test("a deferred conversation carries no notice or consent, and uses the one tha
 });
 
 for (const eraser of ["its own call", "the platform"]) {
-  test(`a deferred conversation whose visitor is erased by ${eraser} is gone, and does not store them again`, async () => {
+  test(`a deferred conversation whose visitor is erased by ${eraser} is gone, and refuses to send`, async () => {
     const subject = `v/erased by ${eraser}`;
     await (await asVisitor(subject)).closeConversation();
     const chat = await (await connectPage(tokenOf(subject))).conversation(deferred);
     const until = watch(chat);
     const errors = take(chat, "error", 1);
-    const caller = eraser === "the platform" ? platform.conversation({ ...deferred, author: sdk.visitor(subject) }) : chat;
-    await (await caller).erase();
+    const asPlatform = await platform.conversation({ ...deferred, author: sdk.visitor(subject) });
+    await (eraser === "the platform" ? asPlatform : chat).erase();
     await assert.rejects(chat.send("Hi"), { code: "FAILED_PRECONDITION", reason: "ERASED", outcome: "no_effect" });
     assert.deepEqual([(await until(() => true)).state, (await errors)[0]?.reason], ["gone", "ERASED"]);
     await assert.rejects(chat.follow().next(), { reason: "ERASED" });

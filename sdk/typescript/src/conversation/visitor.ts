@@ -1,7 +1,12 @@
 // Decides whom a conversation object's `erase` is about.
 import { fromThrown } from "../calls/status.js";
 import { malformed } from "../error.js";
-import { ContentState, type Conversation, type Participant, ParticipantKind } from "../generated/eunoe/chat/v1/chat_pb.js";
+import {
+  ContentState,
+  type Conversation,
+  type Participant,
+  ParticipantKind,
+} from "../generated/eunoe/chat/v1/chat_pb.js";
 
 /** Returns the reference of the caller if they are a visitor, and otherwise of the only current visitor. */
 export async function findVisitor(
