@@ -4,7 +4,7 @@ import sqlite3
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import ExitStack, closing
 from typing import Any
 
 import pytest
@@ -103,7 +103,10 @@ def test_a_reader_shows_a_models_answer_as_a_draft_and_then_as_a_message(cluster
         printed.open("w") as output,
         subprocess.Popen(command, cwd=cluster.root, stdin=subprocess.PIPE, stdout=output) as reader,
         running_model(texts(), requests) as url,
+        ExitStack() as cleanup,
     ):
+        # Otherwise a failure would wait for the reader for ever.
+        cleanup.callback(reader.kill)
         until_printed(asked)
         shell(cluster, f"MODEL_URL={url} MODEL_KEY=none MODEL=test {sys.executable} bot.py")
         until_printed(answered)

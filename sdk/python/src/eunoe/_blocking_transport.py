@@ -17,7 +17,7 @@ import grpc
 from google.protobuf.empty_pb2 import Empty
 from google.protobuf.message import Message
 
-from . import _status
+from . import _finalizers, _status
 from ._channel_options import PROBE, options
 from ._credentials import Metadata
 from ._method import Method, Response
@@ -139,6 +139,7 @@ class Stream(Generic[Response]):
         self._call, self._silence = call, silence
         # While it lives, closing the client finds a replaced channel.
         self._channel = channel
+        _finalizers.skip_at_exit(call)
         self._watchdog = _Watchdog(call, silence)
         self.cancel = weakref.finalize(self, self._watchdog.stop)
 
@@ -215,6 +216,7 @@ class Channel:
         with _typed_errors():
             rpc: Any = channel.stream_unary(method.path, **method.codec())
             call, sent = rpc.future(iter(upload), metadata=metadata), -1
+            _finalizers.skip_at_exit(call)
             try:
                 while sent < (sent := upload.sent):
                     try:
