@@ -248,24 +248,6 @@ tests:
             exp_annotations:
               summary: "A node responds faster than light can travel between two sites. A node's declared site or a site's coordinates are wrong."
 
-  # Provider documents have been recorded every six hours for years.
-  - interval: 1m
-    input_series:
-      - series: 'eunoe_residency_entries_left{job="eunoe", instance="one"}'
-        values: '6010-1x60'
-      - series: 'eunoe_residency_entries_left{job="eunoe", instance="two"}'
-        values: '6011-1x60'
-    alert_rule_test:
-      - alertname: EunoeResidencyReportFull
-        eval_time: 15m
-        exp_alerts: []
-      - alertname: EunoeResidencyReportFull
-        eval_time: 30m
-        exp_alerts:
-          - exp_labels: {job: eunoe, severity: warning}
-            exp_annotations:
-              summary: "Only 5980 more residency entries fit in a residency report. After that, no report can be generated."
-
   # The clocks jump back by an hour.
   - interval: 1m
     input_series:

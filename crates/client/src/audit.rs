@@ -2,8 +2,9 @@
 
 use eunoe_proto::audit::audit_service_client::AuditServiceClient;
 use eunoe_proto::audit::{
-    AnnounceExportRequest, GetCheckpointRequest, GetPolicyRequest, GetResidencyReportRequest, GetTileRequest,
-    ListAuditEventsRequest, ListAuditEventsResponse, ReplaceLogKeyRequest,
+    AnnounceExportRequest, GetCheckpointRequest, GetPolicyRequest, GetResidencyReportRequest,
+    GetResidencyReportResponse, GetTileRequest, ListAuditEventsRequest, ListAuditEventsResponse,
+    ReplaceLogKeyRequest, ResidencyPage,
 };
 
 use crate::channels::Connection;
@@ -15,8 +16,11 @@ pub struct Audit<'a> {
     client: &'a Client,
 }
 
-/// Response size limit, larger than the largest residency report.
+/// Response size limit, larger than the largest page of a residency report.
 const REPORT_BYTES_MAX: usize = 25 * 1024 * 1024;
+/// The limits of a report with pages. 25 nodes that record a document every six hours stay below both for 200 years.
+const PAGED_REPORT_BYTES_MAX: usize = 2 << 30;
+const REPORT_PAGES_MAX: usize = 1_024;
 
 fn stub(channel: Connection) -> AuditServiceClient<Connection> {
     AuditServiceClient::new(channel).max_decoding_message_size(REPORT_BYTES_MAX)
@@ -60,9 +64,41 @@ impl<'a> Audit<'a> {
     /// Returns the residency report: the past and present locations of nodes and copies of the data, as
     /// recorded in the transparency log. The client does not verify it.
     pub async fn residency_report(&self) -> Result<String, ClientError> {
+        let first = self.residency_page(None).await?;
+        let mut report = first.report;
+        self.append_residency_pages(&mut report, first.next_page).await?;
+        Ok(report)
+    }
+
+    /// Appends the pages from `next` on, if any, to the start of a residency report, such as that in an evidence pack.
+    pub async fn append_residency_pages(
+        &self,
+        report: &mut String,
+        mut next: Option<ResidencyPage>,
+    ) -> Result<(), ClientError> {
+        // A node that never ends its pages leaves a report that fails its verification.
+        for _ in 0..REPORT_PAGES_MAX {
+            if next.is_none() || report.len() > PAGED_REPORT_BYTES_MAX {
+                break;
+            }
+            let page = self.residency_page(next).await?;
+            report.push('\n');
+            report.push_str(&page.report);
+            next = page.next_page;
+        }
+        Ok(())
+    }
+
+    async fn residency_page(
+        &self,
+        page: Option<ResidencyPage>,
+    ) -> Result<GetResidencyReportResponse, ClientError> {
+        let request = GetResidencyReportRequest {
+            accepts_pages: true,
+            page,
+        };
         let rpc = |channel, request| async move { stub(channel).get_residency_report(request).await };
-        let answer = self.client.call(Repeat::Safe, GetResidencyReportRequest {}, rpc);
-        Ok(answer.await?.report)
+        self.client.call(Repeat::Safe, request, rpc).await
     }
 
     /// Returns the next audit events. Requires the auditor role for all tenants.

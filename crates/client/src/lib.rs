@@ -142,7 +142,7 @@ pub mod accountability_types {
 
 /// The messages of audit events.
 pub mod audit_types {
-    pub use eunoe_proto::audit::{ListAuditEventsRequest, ListAuditEventsResponse};
+    pub use eunoe_proto::audit::{ListAuditEventsRequest, ListAuditEventsResponse, ResidencyPage};
 }
 
 /// The generated `eunoe.desk.v1` types that the API uses.

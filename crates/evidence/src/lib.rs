@@ -64,9 +64,9 @@ pub use receipt::{
     Verdict, nonce_commitment, subject_commitment, verify,
 };
 pub use residency::{
-    Approvals, Claims, Contradiction, DataDistance, Distance, Document, KeyChange, LAYERS, Layer,
-    NodeHistory, NotShown, RESIDENCY_BYTES_MAX, RESIDENCY_ENTRIES_MAX, Residency, ResidencyError,
-    ResidencyReport, Sink, SiteRecord, Suspended, Transfer,
+    Approvals, Claims, Contradiction, DataDistance, Distance, Document, Elsewhere, KeyChange, LAYERS, Layer,
+    NodeHistory, NotShown, RESIDENCY_BYTES_MAX, RESIDENCY_ENTRIES_MAX, RESIDENCY_PAGE_ENTRIES, Residency,
+    ResidencyError, ResidencyReport, Sink, SiteRecord, Suspended, Transfer, residency_page,
 };
 pub use signer::{Cosigner, LogKey, SignError};
 pub use tile::{

@@ -78,6 +78,9 @@ mod packages {
             tonic::include_proto!("eunoe.accountability.v1");
         }
     }
+    pub mod audit {
+        pub use crate::audit as v1;
+    }
     pub mod chat {
         pub use crate::chat as v1;
     }

@@ -21,6 +21,8 @@ pub struct VerifiedResidency {
     pub residency: Residency,
     /// The log's signer and cosigners.
     pub agreement: Agreement,
+    /// The countries that every site was checked to be in. Empty if that was not checked.
+    countries: Vec<String>,
 }
 
 impl VerifiedResidency {
@@ -39,17 +41,37 @@ impl VerifiedResidency {
             origin: report.origin().to_owned(),
             residency,
             agreement,
+            countries: Vec::new(),
         })
+    }
+
+    /// Also requires that no node or destination of data was ever outside these countries.
+    pub fn only_in(self, countries: Vec<String>) -> Result<Self, Unproved> {
+        let shown = self.residency.require_countries(&countries);
+        shown.map_err(|error| Unproved::new("countries", error))?;
+        Ok(Self { countries, ..self })
     }
 
     /// Formats the verdict for scripts.
     pub fn json(&self) -> Value {
-        as_json(&self.origin, &self.residency, &self.agreement)
+        let mut json = as_json(&self.origin, &self.residency, &self.agreement);
+        if !self.countries.is_empty() {
+            json["only_in"] = json!(self.countries);
+        }
+        json
     }
 
     /// Formats the verdict for a terminal.
     pub fn text(&self) -> String {
-        as_text(&self.origin, &self.residency, &self.agreement)
+        let text = as_text(&self.origin, &self.residency, &self.agreement);
+        if self.countries.is_empty() {
+            return text;
+        }
+        format!(
+            "{text}\nchecked: the site of every node and destination, past or present, is in {}; not checked: where \
+             clients read from",
+            self.countries.join(" or ")
+        )
     }
 }
 

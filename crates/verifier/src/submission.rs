@@ -11,7 +11,7 @@ use crate::saved;
 use crate::statement::Statement;
 use crate::unproved::Unproved;
 
-/// The largest file that the page reads. The largest residency report fits even if it is saved as UTF-16.
+/// The largest file that the page reads. A residency report without pages fits even if it is saved as UTF-16.
 pub const FILE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 const RESIDENCY_FORMAT: &[u8] = br#""format":"eunoe/residency-report@"#;

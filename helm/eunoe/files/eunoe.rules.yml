@@ -257,12 +257,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The placement policy's permission for {{ $labels.field }} of node {{ $labels.instance }} expires within eight weeks, or has expired."
-      - alert: EunoeResidencyReportFull
-        expr: min by (job) (eunoe_residency_entries_left) < 6000
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: "Only {{ $value }} more residency entries fit in a residency report. After that, no report can be generated."
       # A 30-day certificate should be renewed by day 20.
       - alert: EunoeCertificateEnds
         expr: eunoe_certificate_left_seconds < 7 * 86400

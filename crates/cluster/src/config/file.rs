@@ -140,8 +140,9 @@ struct MemberFile {
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields)]
 struct PlacementFile {
-    /// `EU27`, `EEA` or `EEA+ADEQUATE(<number of a registered adequacy decision>)`. It is a new realm's
-    /// initial policy, and applies on this node until the control group's policy is known. Default: `"EU27"`.
+    /// `EU27`, `EEA`, `EEA+ADEQUATE(<number of a registered adequacy decision>)`, or countries of the EEA, as in
+    /// `ONLY(DE,AT)`. It is a new realm's initial policy, and applies on this node until the control group's policy is
+    /// known. Default: `"EU27"`.
     policy: Option<String>,
 }
 
@@ -227,7 +228,8 @@ impl PlacementFile {
             return Ok(Policy::default());
         };
         Policy::from_name(&name).ok_or_else(|| {
-            let rule = "must be EU27, EEA or EEA+ADEQUATE(<number of a registered adequacy decision>)";
+            let rule = "must be EU27, EEA or EEA+ADEQUATE(<number of a registered adequacy decision>), or list \
+                        countries of the EEA, as in ONLY(DE,AT)";
             ConfigError::field("placement.policy", rule)
         })
     }

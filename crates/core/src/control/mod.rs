@@ -114,7 +114,8 @@ pub use residency::egress::{
     is_sink_recorded, storage_sites, transfers,
 };
 pub use residency::entries::{
-    Declare, RESIDENCY_REPORT_ENTRIES_MAX, ResidencyEntries, residency_entry_count, summarised_residency,
+    Declare, RESIDENCY_REPORT_ENTRIES_MAX, ResidencyEntries, residency_entry_count, residency_leaves,
+    summarised_residency,
 };
 pub use residency::latency::{PeerLatency, RecordSite, RoundTrips, coordinates};
 pub use residency::placement::placement_policy;

@@ -49,6 +49,12 @@ impl Country {
             .map(Self)
     }
 
+    /// Returns the countries and territories in which Union or EEA law applies without a known end.
+    pub(super) fn in_eea() -> impl Iterator<Item = Self> {
+        let lasting = SPANS.iter().filter(|(_, span)| span.until.is_none());
+        lasting.map(|(code, _)| Self(code))
+    }
+
     /// Returns the upper-case code, never an alias.
     pub fn code(self) -> &'static str {
         self.0

@@ -6,6 +6,7 @@
 
 mod adequacy;
 mod aws;
+mod countries;
 mod country;
 mod date;
 mod policy;
@@ -14,6 +15,7 @@ mod site;
 
 pub use adequacy::Adequacy;
 pub use aws::aws_region_country;
+pub use countries::Countries;
 pub use country::Country;
 pub use date::Date;
 pub(crate) use policy::allows_in_apply;

@@ -5,7 +5,7 @@ use std::fmt;
 use eunoe_types::{Day, DecodeError, Decoder, Encoder};
 
 use super::country::{Area, Span};
-use super::{Adequacy, Country, Date, Site, region};
+use super::{Adequacy, Countries, Country, Date, Site, region};
 use crate::encoding::Field;
 
 /// Where the nodes of a cluster may be located. Fixed at genesis.
@@ -19,6 +19,8 @@ pub enum Policy {
     Eea,
     /// [`Eea`](Self::Eea) plus the country of an adequacy decision, while that decision is valid.
     EeaAdequate(Adequacy),
+    /// The listed countries, while [`Eea`](Self::Eea) allows them. Releases before cluster version 18 cannot read it.
+    Only(Countries),
 }
 
 impl Field<'_> for Policy {
@@ -27,6 +29,7 @@ impl Field<'_> for Policy {
             Self::Eu27 => drop(e.u8(1)),
             Self::Eea => drop(e.u8(2)),
             Self::EeaAdequate(decision) => drop(e.u8(3).text(decision.number())),
+            Self::Only(countries) => drop(e.u8(4).text(&countries.to_string())),
         }
     }
 
@@ -37,6 +40,11 @@ impl Field<'_> for Policy {
             3 => {
                 let decision = Adequacy::from_number(d.text()?);
                 decision.map(Self::EeaAdequate).ok_or(DecodeError::Range)
+            }
+            4 => {
+                let list = d.text()?;
+                let countries = Countries::parse(list).filter(|it| it.to_string() == list);
+                countries.map(Self::Only).ok_or(DecodeError::Range)
             }
             unknown => Err(DecodeError::UnknownTag(unknown)),
         }
@@ -50,6 +58,9 @@ impl Policy {
             "EU27" => Some(Self::Eu27),
             "EEA" => Some(Self::Eea),
             _ => {
+                if let Some(list) = name.strip_prefix("ONLY(") {
+                    return Countries::parse(list.strip_suffix(')')?).map(Self::Only);
+                }
                 let number = name.strip_prefix("EEA+ADEQUATE(")?.strip_suffix(')')?;
                 Adequacy::from_number(number).map(Self::EeaAdequate)
             }
@@ -67,7 +78,7 @@ impl Policy {
     fn decision_on(self, country: Country) -> Option<Adequacy> {
         match self {
             Self::EeaAdequate(decision) if decision.applies_to(country) => Some(decision),
-            Self::EeaAdequate(_) | Self::Eu27 | Self::Eea => None,
+            Self::EeaAdequate(_) | Self::Eu27 | Self::Eea | Self::Only(_) => None,
         }
     }
 }
@@ -78,6 +89,7 @@ impl fmt::Display for Policy {
             Self::Eu27 => f.write_str("EU27"),
             Self::Eea => f.write_str("EEA"),
             Self::EeaAdequate(decision) => write!(f, "EEA+ADEQUATE({decision})"),
+            Self::Only(countries) => write!(f, "ONLY({countries})"),
         }
     }
 }
@@ -85,7 +97,7 @@ impl fmt::Display for Policy {
 /// The rule that a site violates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {
-    /// Union or EEA law, as the policy requires, never applied in the country.
+    /// The policy lists other countries, or Union or EEA law, as it requires, never applied in this one.
     CountryOutside,
     /// The country is a territory of a state to which that state's law does not extend.
     TerritoryOutside {
@@ -242,6 +254,9 @@ pub fn is_covered(country: Country, day: Day) -> bool {
 }
 
 fn check_country(policy: Policy, country: Country, day: Day) -> Result<(), Rule> {
+    if matches!(policy, Policy::Only(listed) if !listed.contains(country)) {
+        return Err(Rule::CountryOutside);
+    }
     let by_law = check_law(policy, country, day);
     match policy.decision_on(country) {
         Some(decision) if by_law.is_err() => check_decision(decision, day),

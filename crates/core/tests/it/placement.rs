@@ -383,6 +383,23 @@ fn a_refusal_names_site_country_policy_and_rule() {
 }
 
 #[test]
+fn a_list_of_countries_allows_only_those() {
+    let policy = Policy::from_name("ONLY(no, de)").unwrap();
+    assert_eq!(policy.to_string(), "ONLY(DE,NO)");
+    assert_eq!(Policy::from_name("ONLY(DE,NO)"), Some(policy));
+    for (site, expected) in [
+        ("de/fra/fra1", None),
+        ("no/osl/osl1", None),
+        ("fr/par/par1", Some("COUNTRY_OUTSIDE")),
+        ("ch/zrh/zrh1", Some("COUNTRY_OUTSIDE")),
+        ("de/eu-west-3/az1", Some("REGION_ELSEWHERE")),
+    ] {
+        let refusal = verdict(policy, &Site::parse(site).unwrap(), TODAY).err();
+        assert_eq!(refusal.map(|it| it.rule.id()), expected, "{site}");
+    }
+}
+
+#[test]
 fn policy_names_round_trip() {
     let by_decision = Adequacy::all().map(Policy::EeaAdequate);
     for policy in [Policy::Eu27, Policy::Eea].into_iter().chain(by_decision) {
@@ -400,6 +417,9 @@ fn policy_names_round_trip() {
         "EEA+ADEQUATE(2000/518/EC",
         "EEA+ADEQUATE(2000/518/EC) ",
         "EU27+ADEQUATE(2000/518/EC)",
+        "ONLY()",
+        "ONLY(DE",
+        "ONLY(DE,CH)",
     ] {
         assert_eq!(Policy::from_name(unknown), None, "{unknown:?}");
     }

@@ -7,9 +7,11 @@
 //! change too often to be among the entries.
 
 mod approvals;
+mod countries;
 mod history;
 mod key_changes;
 mod measurements;
+mod pages;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,17 +25,19 @@ use crate::policy::{Agreement, Policy, Refused};
 use crate::proof::{Proof, ProofError};
 
 pub use approvals::Approvals;
+pub use countries::Elsewhere;
 pub use history::{
     Claims, Contradiction, Document, NodeHistory, Residency, Sink, SiteRecord, Suspended, Transfer,
 };
 pub use key_changes::KeyChange;
 pub use measurements::{DataDistance, Distance, NotShown};
+pub use pages::{RESIDENCY_PAGE_ENTRIES, residency_page};
 
-/// Maximum size of a report in bytes: enough for the maximum number of entries of any type.
+/// Maximum size of a report without pages, or of one page, in bytes: enough for the maximum number of entries of any type.
 pub const RESIDENCY_BYTES_MAX: usize = 24 * 1024 * 1024;
 
-/// Maximum number of entries in a report, excluding the summary. A report contains the full history: three
-/// nodes that each record a document every six hours add 4,380 entries a year.
+/// Maximum number of entries in a report without pages, excluding the summary. A report contains the full
+/// history: three nodes that each record a document every six hours add 4,380 entries a year.
 pub const RESIDENCY_ENTRIES_MAX: usize = 65_536;
 
 /// Seconds by which a summary's time may exceed the newest cosignature of its log. The time comes from the
@@ -127,6 +131,12 @@ pub enum ResidencyError {
     /// More than [`RESIDENCY_ENTRIES_MAX`] entries, or longer than [`RESIDENCY_BYTES_MAX`].
     #[error("the report exceeds the size limit")]
     TooLong,
+    /// A report with pages lacks one, or has them in another order.
+    #[error("the report lacks the page that starts with entry {first}")]
+    MissingPage {
+        /// The zero-based position of that entry.
+        first: usize,
+    },
     /// The proof is malformed.
     #[error("the proof of the summary: {0}")]
     Proof(ProofError),
@@ -181,7 +191,7 @@ impl ResidencyError {
             Self::Json(_) | Self::Field(_) | Self::TooLong | Self::Proof(_) => "form",
             Self::OtherPolicy | Self::Policy(_) => "policy",
             Self::Origin | Self::Inclusion(_) => "log",
-            Self::OtherEntries => "entries",
+            Self::OtherEntries | Self::MissingPage { .. } => "entries",
             Self::Later => "time",
             Self::Word { .. } => "words",
             Self::Contradiction {
@@ -210,20 +220,14 @@ impl ResidencyReport {
     ///
     /// # Errors
     ///
-    /// Fails if [`verify`](Self::verify) would reject them, ignoring the checkpoint's signers and timestamps.
+    /// Fails if [`verify`](Self::verify) would reject them, ignoring the checkpoint's signers and timestamps. Also fails
+    /// if they need pages, which [`first_page`](Self::first_page) and [`residency_page`] write.
     pub fn assemble(
         policy_sha256: [u8; 32],
-        (entries, measured): (Vec<Vec<u8>>, Vec<Vec<u8>>),
-        (summary, proof): (Vec<u8>, Proof),
+        leaves: (Vec<Vec<u8>>, Vec<Vec<u8>>),
+        summary: (Vec<u8>, Proof),
     ) -> Result<Self, ResidencyError> {
-        let report = Self {
-            origin: proof.checkpoint().checkpoint().origin().to_owned(),
-            policy_sha256,
-            entries,
-            measured,
-            summary,
-            proof,
-        };
+        let report = Self::unchecked(policy_sha256, leaves, summary);
         let count = report.entries.len().max(report.measured.len());
         if count > RESIDENCY_ENTRIES_MAX || report.to_string().len() > RESIDENCY_BYTES_MAX {
             return Err(ResidencyError::TooLong);
@@ -232,23 +236,69 @@ impl ResidencyReport {
         Ok(report)
     }
 
-    /// Parses a report without verifying it.
+    /// Returns the first line of a report with more than [`RESIDENCY_ENTRIES_MAX`] entries. The arguments are those of
+    /// [`assemble`](Self::assemble), with only the first [`RESIDENCY_PAGE_ENTRIES`] entries. It checks nothing.
+    pub fn first_page(
+        policy_sha256: [u8; 32],
+        leaves: (Vec<Vec<u8>>, Vec<Vec<u8>>),
+        summary: (Vec<u8>, Proof),
+    ) -> String {
+        let report = Self::unchecked(policy_sha256, leaves, summary);
+        report.first_line(pages::REPORT_FORMAT, &report.entries)
+    }
+
+    fn unchecked(
+        policy_sha256: [u8; 32],
+        (entries, measured): (Vec<Vec<u8>>, Vec<Vec<u8>>),
+        (summary, proof): (Vec<u8>, Proof),
+    ) -> Self {
+        Self {
+            origin: proof.checkpoint().checkpoint().origin().to_owned(),
+            policy_sha256,
+            entries,
+            measured,
+            summary,
+            proof,
+        }
+    }
+
+    /// Parses a report, with all its pages, without verifying it.
     pub fn parse(bytes: &[u8]) -> Result<Self, ResidencyError> {
-        let report = Object::parse_within(bytes, RESIDENCY_BYTES_MAX)?;
+        let mut lines = bytes.split(|byte| *byte == b'\n');
+        let report = Object::parse_within(lines.next().unwrap_or_default(), RESIDENCY_BYTES_MAX)?;
         report.expect_only(&FIELDS)?;
-        if report.text("format")? != FORMAT {
-            return Err(ResidencyError::Field("format"));
+        let mut entries = read_entries(&report, "entries")?;
+        match report.text("format")? {
+            // The first line must be the whole file.
+            FORMAT if lines.next().is_some() => drop(Object::parse_within(bytes, RESIDENCY_BYTES_MAX)?),
+            FORMAT => {}
+            pages::REPORT_FORMAT => pages::read_further(&mut entries, lines)?,
+            _ => return Err(ResidencyError::Field("format")),
         }
         let origin = report.text("origin")?;
         decode_realm(origin).ok_or(ResidencyError::Field("origin"))?;
         Ok(Self {
             origin: origin.to_owned(),
             policy_sha256: report.array("policy_sha256")?,
-            entries: read_entries(&report, "entries")?,
+            entries,
             measured: read_entries(&report, "measured")?,
             summary: report.bytes("summary")?,
             proof: Proof::parse(&report.bytes("proof")?).map_err(ResidencyError::Proof)?,
         })
+    }
+
+    /// Returns the document with these entries, with its fields sorted by name.
+    fn first_line(&self, format: &str, entries: &[Vec<u8>]) -> String {
+        let entries = entry_list(entries);
+        let measured = entry_list(&self.measured);
+        let origin = &self.origin;
+        let policy = encode_base64(&self.policy_sha256);
+        let proof = encode_base64(self.proof.to_string().as_bytes());
+        let summary = encode_base64(&self.summary);
+        format!(
+            "{{\"entries\":[{entries}],\"format\":\"{format}\",\"measured\":[{measured}],\"origin\":\"{origin}\",\
+             \"policy_sha256\":\"{policy}\",\"proof\":\"{proof}\",\"summary\":\"{summary}\"}}"
+        )
     }
 
     /// The log's name.
@@ -328,29 +378,30 @@ fn read_entries(report: &Object<'_>, name: &'static str) -> Result<Vec<Vec<u8>>,
     entries.ok_or(ResidencyError::Field(name))
 }
 
-/// Writes the document, with its fields sorted by name.
+/// Returns the members of a JSON array of entries.
+fn entry_list(entries: &[Vec<u8>]) -> String {
+    let texts = entries
+        .iter()
+        .map(|entry| format!("\"{}\"", encode_base64(entry)));
+    Vec::from_iter(texts).join(",")
+}
+
+/// Writes the document, or the lines of its pages.
 impl fmt::Display for ResidencyReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let list = |entries: &[Vec<u8>]| {
-            let texts = entries
-                .iter()
-                .map(|entry| format!("\"{}\"", encode_base64(entry)));
-            texts.collect::<Vec<_>>().join(",")
-        };
-        write!(f, "{{\"entries\":[{}]", list(&self.entries))?;
-        write!(
-            f,
-            ",\"format\":\"{FORMAT}\",\"measured\":[{}]",
-            list(&self.measured)
-        )?;
-        write!(
-            f,
-            ",\"origin\":\"{}\",\"policy_sha256\":\"{}\"",
-            self.origin,
-            encode_base64(&self.policy_sha256)
-        )?;
-        let proof = encode_base64(self.proof.to_string().as_bytes());
-        let summary = encode_base64(&self.summary);
-        write!(f, ",\"proof\":\"{proof}\",\"summary\":\"{summary}\"}}")
+        if self.entries.len() <= RESIDENCY_ENTRIES_MAX {
+            return f.write_str(&self.first_line(FORMAT, &self.entries));
+        }
+        for (number, entries) in self.entries.chunks(RESIDENCY_PAGE_ENTRIES).enumerate() {
+            match number {
+                0 => f.write_str(&self.first_line(pages::REPORT_FORMAT, entries))?,
+                _ => write!(
+                    f,
+                    "\n{}",
+                    residency_page(number * RESIDENCY_PAGE_ENTRIES, entries)
+                )?,
+            }
+        }
+        Ok(())
     }
 }

@@ -2,7 +2,8 @@
 
 use eunoe_evidence::merkle::{inclusion_proof, leaf_hash, root_of};
 use eunoe_evidence::{
-    Contradiction, Proof, RESIDENCY_ENTRIES_MAX, Residency, ResidencyError, ResidencyReport,
+    Contradiction, Proof, RESIDENCY_ENTRIES_MAX, RESIDENCY_PAGE_ENTRIES, Residency, ResidencyError,
+    ResidencyReport, residency_page,
 };
 
 use crate::log_fixture::{LogFixture, base64, policy};
@@ -84,6 +85,15 @@ pub(crate) fn assembled_with(
     shown: &[String],
     measured: &[String],
 ) -> Result<ResidencyReport, ResidencyError> {
+    let leaves = (as_bytes(shown), as_bytes(measured));
+    ResidencyReport::assemble(*policy().sha256(), leaves, proven_summary(fixture))
+}
+
+fn as_bytes(entries: &[String]) -> Vec<Vec<u8>> {
+    entries.iter().map(|entry| entry.clone().into_bytes()).collect()
+}
+
+fn proven_summary(fixture: &LogFixture) -> (Vec<u8>, Proof) {
     let leaves = fixture.leaves();
     let hashes: Vec<_> = leaves.iter().map(|leaf| leaf_hash(leaf)).collect();
     let index = leaves.len() - 2;
@@ -91,12 +101,7 @@ pub(crate) fn assembled_with(
     // One more cosigner than the policy requires.
     let signed = fixture.signed(&["n1", "n2", "n3", "w"]);
     let proof = Proof::new(index as u64, path, signed).unwrap();
-    let [shown, measured] = [shown, measured].map(|entries| {
-        let entries = entries.iter().map(|entry| entry.clone().into_bytes());
-        entries.collect::<Vec<_>>()
-    });
-    let summary = (leaves[index].clone(), proof);
-    ResidencyReport::assemble(*policy().sha256(), (shown, measured), summary)
+    (leaves[index].clone(), proof)
 }
 
 pub(crate) fn report(entries: &[String]) -> Result<ResidencyReport, ResidencyError> {
@@ -186,17 +191,80 @@ fn omitted_added_or_reordered_entries_are_rejected() {
     }
 }
 
+/// Returns `count` entries, most of which are documents.
+fn many_entries(count: usize) -> Vec<String> {
+    let evidence = base64(&[8; 32]);
+    let mut entries = entries();
+    let times = entries.len()..count;
+    entries.extend(times.map(|time| {
+        format!(r#"{{"evidence":"{evidence}","kind":"provider","node":1,"t":"eunoe/node-document@v1","time":{time}}}"#)
+    }));
+    entries
+}
+
+#[test]
+fn a_report_with_pages_verifies_only_with_all_of_them() {
+    const COUNT: usize = 70_000;
+    let all = many_entries(COUNT);
+    let leaves = as_bytes(&all);
+    let first = (leaves[..RESIDENCY_PAGE_ENTRIES].to_vec(), Vec::new());
+    let summary = proven_summary(&log(&all, &all));
+    let mut pages = vec![ResidencyReport::first_page(*policy().sha256(), first, summary)];
+    for (number, entries) in leaves.chunks(RESIDENCY_PAGE_ENTRIES).enumerate().skip(1) {
+        pages.push(residency_page(number * RESIDENCY_PAGE_ENTRIES, entries));
+    }
+    let whole = ResidencyReport::parse(pages.join("\n").as_bytes()).unwrap();
+    assert_eq!(shown(&whole).nodes[&1].documents.len() + entries().len(), COUNT);
+    assert!(whole.to_string() == pages.join("\n"));
+
+    pages.push(residency_page(
+        4 * RESIDENCY_PAGE_ENTRIES,
+        &leaves[4 * RESIDENCY_PAGE_ENTRIES..COUNT - 1],
+    ));
+    let missing = |page: usize| ResidencyError::MissingPage {
+        first: page * RESIDENCY_PAGE_ENTRIES,
+    };
+    for (order, expected) in [
+        (&[0][..], missing(1)),
+        (&[0, 1, 3, 4], missing(2)),
+        (&[0, 2, 1, 3, 4], missing(1)),
+        (&[0, 1, 2, 3], missing(4)),
+        (&[0, 1, 2, 3, 5], ResidencyError::OtherEntries),
+    ] {
+        let text = Vec::from_iter(order.iter().map(|page| pages[*page].as_str())).join("\n");
+        let verified = ResidencyReport::parse(text.as_bytes()).and_then(|it| it.verify(&policy()));
+        assert_eq!(verified.err(), Some(expected), "{order:?}");
+    }
+}
+
+#[test]
+fn a_report_without_pages_has_one_line() {
+    let line = report(&entries()).unwrap().to_string();
+    for rest in [
+        "\n".to_owned(),
+        format!("\n{}", residency_page(9, &as_bytes(&entries()))),
+    ] {
+        assert!(ResidencyReport::parse(format!("{line}{rest}").as_bytes()).is_err());
+    }
+}
+
+#[test]
+fn a_list_of_countries_must_have_every_past_node_and_destination() {
+    let residency = shown(&report(&entries()).unwrap());
+    for (countries, expected) in [
+        (&["de", "it"][..], Some("fr/par/par1")),
+        (&["de", "fr"], Some("it/mil/mil1")),
+        (&["IT", "FR", "DE"], None),
+    ] {
+        let countries = Vec::from_iter(countries.iter().map(|it| (*it).to_owned()));
+        let elsewhere = residency.require_countries(&countries).err();
+        assert_eq!(elsewhere.as_ref().map(|it| it.site.as_str()), expected);
+    }
+}
+
 #[test]
 fn report_accepts_entries_up_to_the_limit() {
-    let evidence = base64(&[8; 32]);
-    let with = |count: usize| {
-        let mut entries = entries();
-        let times = entries.len()..count;
-        entries.extend(times.map(|time| {
-            format!(r#"{{"evidence":"{evidence}","kind":"provider","node":1,"t":"eunoe/node-document@v1","time":{time}}}"#)
-        }));
-        report(&entries)
-    };
+    let with = |count: usize| report(&many_entries(count));
     let full = with(RESIDENCY_ENTRIES_MAX).unwrap();
     let read = ResidencyReport::parse(full.to_string().as_bytes()).unwrap();
     let documents = shown(&read).nodes[&1].documents.len();

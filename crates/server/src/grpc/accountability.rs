@@ -14,7 +14,7 @@ use eunoe_proto::accountability::report_service_server::ReportService;
 use eunoe_rights::accountability::AccountabilityService;
 use futures::FutureExt as _;
 
-use super::audit::{api_error, prove_all};
+use super::audit::{api_error, prove_all, residency_report};
 use super::auth;
 use super::backups::progress_stream;
 use super::service::{ResponseStream, service};
@@ -82,7 +82,8 @@ impl Accountability {
     ) -> ApiResult<proto::GetEvidencePackResponse> {
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let (mut pack, statements) = self.service.unproven_pack(&tenant).await?;
-        pack.residency_report = self.log.residency().await.map_err(api_error)?;
+        let residency = residency_report(&*self.log, request.accepts_pages).await?;
+        pack.residency_report = residency.text;
         pack.verification_policy = self.log.policy().await.map_err(api_error)?;
         for (document, proof) in pack
             .documents
@@ -91,7 +92,10 @@ impl Accountability {
         {
             document.proof = proof;
         }
-        Ok(proto::GetEvidencePackResponse { pack: Some(pack) })
+        Ok(proto::GetEvidencePackResponse {
+            pack: Some(pack),
+            next_residency_page: residency.next,
+        })
     }
 }
 

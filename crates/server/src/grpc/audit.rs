@@ -14,6 +14,7 @@ use super::service::service;
 use crate::audit_trail::Trail;
 use crate::tls::{ClientIdentity, TenantScope};
 use crate::transparency::audit::{Audit, AuditError};
+use crate::transparency::residency_report::ReportPart;
 
 /// The audit service of one node.
 pub struct Audits {
@@ -63,14 +64,35 @@ impl Audits {
         Ok(proto::GetPolicyResponse { policy })
     }
 
-    async fn residency(&self) -> ApiResult<proto::GetResidencyReportResponse> {
-        let report = self.log.residency().await.map_err(api_error)?;
-        Ok(proto::GetResidencyReportResponse { report })
+    async fn residency(
+        &self,
+        request: proto::GetResidencyReportRequest,
+    ) -> ApiResult<proto::GetResidencyReportResponse> {
+        let part = match request.page {
+            None => residency_report(&*self.log, request.accepts_pages).await?,
+            Some(page) => self.log.residency_page(page).await.map_err(api_error)?,
+        };
+        Ok(proto::GetResidencyReportResponse {
+            report: part.text,
+            next_page: part.next,
+        })
     }
 
     async fn replace_key(&self) -> ApiResult<proto::ReplaceLogKeyResponse> {
         self.log.replace_key().await.map_err(api_error)?;
         Ok(proto::ReplaceLogKeyResponse {})
+    }
+}
+
+/// Returns the residency report, or its first page. A client that knows no pages would save that as the whole report.
+pub(super) async fn residency_report(log: &dyn Audit, accepts_pages: bool) -> ApiResult<ReportPart> {
+    let part = log.residency().await.map_err(api_error)?;
+    match part.next.is_none() || accepts_pages {
+        true => Ok(part),
+        false => Err(ApiError::precondition(
+            "TOO_MANY_PLACES",
+            "the residency report needs pages; use a client of release 0.4.0 or later, or set `accepts_pages`",
+        )),
     }
 }
 
@@ -103,11 +125,7 @@ pub(super) fn api_error(error: AuditError) -> ApiError {
         AuditError::NotCosigned => {
             ApiError::unavailable("NOT_COSIGNED", "too few nodes have cosigned the transparency log")
         }
-        AuditError::TooManyResidencyEntries => ApiError::precondition(
-            "TOO_MANY_PLACES",
-            "the transparency log has more residency entries than fit in a report, and they cannot be \
-             removed; a later release may raise the limit",
-        ),
+        AuditError::NoSuchPage => ApiError::invalid("page", "must be from a report of this cluster"),
         AuditError::Incomplete => ApiError::new(
             ErrorCode::Internal,
             "RECEIPT_INCOMPLETE",
@@ -123,7 +141,7 @@ service! {
         get_checkpoint(GetCheckpointRequest) -> GetCheckpointResponse = checkpoint();
         get_tile(GetTileRequest) -> GetTileResponse = tile(body);
         get_policy(GetPolicyRequest) -> GetPolicyResponse = policy();
-        get_residency_report(GetResidencyReportRequest) -> GetResidencyReportResponse = residency();
+        get_residency_report(GetResidencyReportRequest) -> GetResidencyReportResponse = residency(body);
         replace_log_key(ReplaceLogKeyRequest) -> ReplaceLogKeyResponse = replace_key();
         list_audit_events(ListAuditEventsRequest) -> ListAuditEventsResponse = events(caller, body);
         announce_export(AnnounceExportRequest) -> AnnounceExportResponse = announce(caller, body);

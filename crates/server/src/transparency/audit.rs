@@ -2,7 +2,10 @@
 
 use eunoe_cluster::groups::SubmitError;
 use eunoe_evidence::Proof;
+use eunoe_proto::audit::ResidencyPage;
 use eunoe_types::{ErasureId, Fault};
+
+use super::residency_report::ReportPart;
 
 /// The transparency log of one node.
 ///
@@ -27,8 +30,11 @@ pub trait Audit: Send + Sync + 'static {
     /// Returns the proofs of the entries that commit to these digests, which this node must have applied.
     async fn prove(&self, digests: Vec<[u8; 32]>) -> Result<Vec<Proof>, AuditError>;
 
-    /// Returns a report of where nodes and copies of the data have been located, up to now.
-    async fn residency(&self) -> Result<String, AuditError>;
+    /// Returns a report of where nodes and copies of the data have been located, up to now, or its first page.
+    async fn residency(&self) -> Result<ReportPart, AuditError>;
+
+    /// Returns a further page of such a report.
+    async fn residency_page(&self, page: ResidencyPage) -> Result<ReportPart, AuditError>;
 
     /// Requests a new signing key for the transparency log. It takes effect with the next epoch, which starts
     /// soon.
@@ -50,9 +56,9 @@ pub enum AuditError {
     /// Too few nodes have currently signed the transparency log.
     #[error("too few nodes signed the log")]
     NotCosigned,
-    /// There are more residency entries than fit in a report.
-    #[error("the log has more residency entries than fit in a report")]
-    TooManyResidencyEntries,
+    /// A page states more residency entries than the log has.
+    #[error("the log has no such page of residency entries")]
+    NoSuchPage,
     /// The transparency log's entries are insufficient although the erasure is DESTROYED, or there are too
     /// many of them.
     #[error("cannot build a receipt or report from the entries of the log")]

@@ -19,14 +19,16 @@ use eunoe_cluster::transparency::{cosign, log_key};
 use eunoe_core::StateView;
 use eunoe_core::control::{self, Command, LogTree, Reply};
 use eunoe_evidence::{
-    Checkpoint, Failed, Policy, Proof, RequesterProof, ResidencyError, SignedCheckpoint, TileId, TileKind,
-    encode_entries, encode_hashes, tile_hashes,
+    Checkpoint, Failed, Policy, Proof, RequesterProof, SignedCheckpoint, TileId, TileKind, encode_entries,
+    encode_hashes, tile_hashes,
 };
+use eunoe_proto::audit::ResidencyPage;
 use eunoe_types::{ErasureId, Fault, GroupId};
 
 use super::audit::{Audit, AuditError};
 use super::inclusion::proof;
 use super::policy::policy;
+use super::residency_report::ReportPart;
 use super::witnesses::Witnesses;
 use super::{receipts, residency_report};
 
@@ -236,7 +238,7 @@ impl Audit for TransparencyLog {
         .await
     }
 
-    async fn residency(&self) -> Result<String, AuditError> {
+    async fn residency(&self) -> Result<ReportPart, AuditError> {
         self.propose(&Command::SummariseResidency(env::now())).await?;
         let control = self.shared.group(GroupId::CONTROL).ok_or(AuditError::NotYet)?;
         let applied = control.read_barrier(BARRIER_TIMEOUT).await;
@@ -251,14 +253,22 @@ impl Audit for TransparencyLog {
             .read(move |view| residency_report::report(view, &signed, sha256))
             .await?
         {
-            Some(Ok(report)) => Ok(report.to_string()),
-            Some(Err(ResidencyError::TooLong)) => Err(AuditError::TooManyResidencyEntries),
+            Some(Ok(part)) => Ok(part),
             Some(Err(error)) => {
                 tracing::error!(%error, "the transparency log's entries do not form a residency report");
                 Err(AuditError::Incomplete)
             }
             None => Err(AuditError::NotYet),
         }
+    }
+
+    async fn residency_page(&self, page: ResidencyPage) -> Result<ReportPart, AuditError> {
+        let control = self.shared.group(GroupId::CONTROL).ok_or(AuditError::NotYet)?;
+        // Another node may have served the first page.
+        let applied = control.read_barrier(BARRIER_TIMEOUT).await;
+        applied.map_err(|_| SubmitError::NoLeader)?;
+        let page = self.read(move |view| residency_report::page(view, page)).await?;
+        page.ok_or(AuditError::NoSuchPage)
     }
 
     async fn replace_key(&self) -> Result<(), AuditError> {
@@ -314,7 +324,7 @@ fn error_response(error: &AuditError) -> Response {
         AuditError::NotYet
         | AuditError::NotDestroyed
         | AuditError::NotCosigned
-        | AuditError::TooManyResidencyEntries
+        | AuditError::NoSuchPage
         | AuditError::NotAccepted(_) => StatusCode::SERVICE_UNAVAILABLE,
         AuditError::NoSuchTile => StatusCode::NOT_FOUND,
         AuditError::Incomplete | AuditError::Fault(_) => StatusCode::INTERNAL_SERVER_ERROR,

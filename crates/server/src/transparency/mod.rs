@@ -6,5 +6,5 @@ pub(crate) mod log;
 mod policy;
 pub(crate) mod publisher;
 mod receipts;
-mod residency_report;
+pub(crate) mod residency_report;
 mod witnesses;

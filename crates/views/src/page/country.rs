@@ -29,6 +29,16 @@ pub fn is_in_eea(code: &str) -> bool {
     find(EEA, code).is_some()
 }
 
+/// Returns the lower-case codes that a placement policy such as `ONLY(DE,AT)` lists, if it is of that kind.
+pub fn listed_countries(policy: &str) -> Option<Vec<String>> {
+    let list = policy.strip_prefix("ONLY(")?.strip_suffix(')')?;
+    Some(
+        list.split(',')
+            .map(|code| code.trim().to_ascii_lowercase())
+            .collect(),
+    )
+}
+
 /// Formats a code as "Germany (DE)".
 pub fn name(code: &str) -> String {
     let upper = code.to_ascii_uppercase();

@@ -116,6 +116,10 @@ pub(crate) fn stored(location: &Location) -> String {
 
 /// States where a placement policy allows nodes.
 pub fn placement(policy: &str) -> String {
+    if let Some(listed) = country::listed_countries(policy) {
+        let names = Vec::from_iter(listed.iter().map(|code| country::name(code)));
+        return format!("Only {}", names.join(" and "));
+    }
     let decision = policy.strip_prefix("EEA+ADEQUATE(");
     match (policy, decision.and_then(|rest| rest.strip_suffix(')'))) {
         ("EU27", _) => "European Union".to_owned(),
@@ -128,6 +132,11 @@ pub fn placement(policy: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_list_of_countries_is_named() {
+        assert_eq!(placement("ONLY(AT,DE)"), "Only Austria (AT) and Germany (DE)");
+    }
 
     #[test]
     fn an_adequate_country_is_still_a_third_country() {

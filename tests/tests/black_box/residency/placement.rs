@@ -6,9 +6,13 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use eunoe_tests::cluster::{Cluster, Setup, programs};
-use eunoe_tests::wait::until;
+use eunoe_tests::wait::{WAIT_TIMEOUT, until};
 use serde_json::Value;
 use tokio::process::Command;
+use tokio::time::timeout;
+
+use super::distance;
+use crate::transparency::receipts::offline;
 
 /// Sites that policy EU27 refuses, each with the expected message.
 const REFUSED_SITES: &[(&str, &str)] = &[
@@ -96,6 +100,47 @@ async fn adequacy_policy_accepts_only_the_eea_and_the_decisions_country() {
     assert_eq!(error["reason"], "PLACEMENT", "{error}");
     let joined = cluster.dev(&["add-node", "--site", "ch/zrh/zrh1"]).await;
     assert_eq!(joined["id"], 3);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_german_policy_refuses_a_french_node_and_a_french_bucket() {
+    const REFUSAL: &str = "country FR) is not allowed by placement policy ONLY(DE)";
+    let cluster = Cluster::start_with(Setup {
+        nodes: 1,
+        sites: &["de/fra/fra1"],
+        policy: "ONLY(de)",
+        ..Setup::default()
+    })
+    .await;
+    assert_does_not_start(&cluster, 2, "fr/par/par1", REFUSAL).await;
+    assert_eq!(add(&cluster, 2).await["reason"], "PLACEMENT");
+    let verify = distance::report(&cluster).await;
+    let verify = verify.each_ref().map(String::as_str);
+    for (countries, expected) in [("at,de", 0), ("at", 3), ("eu", 2)] {
+        let (code, printed) = offline(&cluster, &[&verify[..], &["--countries", countries]].concat()).await;
+        assert_eq!(code, Some(expected), "{printed}");
+    }
+
+    // The cluster's policy counts, also if the node's own file is widened.
+    cluster.terminate(1).await;
+    let own = fs::read_to_string(config(&cluster, 1)).unwrap();
+    let secret = cluster.dir().join("secret");
+    fs::write(&secret, "secret").unwrap();
+    let bucket = format!(
+        "[backup]\nsite = \"fr/par/par1\"\n[backup.s3]\nbucket = \"chats\"\nregion = \"fr-par\"\n\
+         endpoint = \"http://127.0.0.1:9\"\naccess_key_id = \"id\"\nsecret_key_file = \"{}\"\n",
+        secret.display()
+    );
+    let path = cluster.dir().join("conf/with-bucket.toml");
+    for policy in ["ONLY(de)", "EU27"] {
+        fs::write(&path, own.replace("ONLY(de)", policy) + &bucket).unwrap();
+        let exited = timeout(WAIT_TIMEOUT, eunoed(&[], &path).output()).await;
+        let output = String::from_utf8(exited.unwrap().unwrap().stderr).unwrap();
+        assert!(
+            output.contains("backup.site") && output.contains(REFUSAL),
+            "{output}"
+        );
+    }
 }
 
 /// Asserts that node `id` at `site`, with a valid certificate, exits immediately and logs the cause. The

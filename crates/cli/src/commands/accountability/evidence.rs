@@ -23,13 +23,20 @@ pub(crate) struct EvidenceArgs {
 /// Runs the command.
 pub(crate) async fn run(global: &Global, arguments: EvidenceArgs) -> Result<(), Failure> {
     let client = tenant_client_as(global, Role::Dpo).await?;
-    let response = client
-        .get_evidence_pack(GetEvidencePackRequest::default())
+    let request = GetEvidencePackRequest {
+        accepts_pages: true,
+        ..GetEvidencePackRequest::default()
+    };
+    let response = client.get_evidence_pack(request).await?;
+    let mut pack = response.pack.unwrap_or_default();
+    client
+        .audit()
+        .append_residency_pages(&mut pack.residency_report, response.next_residency_page)
         .await?;
     // Only JSON can be verified, so a page must be asked for by its extension.
     let file = arguments.o.map(|path| match Format::of(&path, Output::Json) {
         Format::Html => (Format::Html, path),
         Format::Json | Format::Svg => (Format::Json, path),
     });
-    destination::deliver(global.output, file, &response.pack.unwrap_or_default())
+    destination::deliver(global.output, file, &pack)
 }

@@ -54,7 +54,8 @@ pub(crate) struct DevArgs {
     /// 127.0.0.1]
     #[arg(long, value_name = "ADDRESS")]
     host: Vec<Ipv4Addr>,
-    /// Placement policy of a new cluster: EU27, EEA or EEA+ADEQUATE(<number of an adequacy decision>)
+    /// Placement policy of a new cluster: EU27, EEA, EEA+ADEQUATE(<number of an adequacy decision>), or a list of
+    /// countries such as ONLY(DE,AT)
     /// [default: EU27]
     #[arg(long)]
     policy: Option<String>,

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use eunoe_types::limits::DATA_GROUPS_MAX;
+use eunoe_views::page::country::{is_in_eea, listed_countries};
 use serde::{Deserialize, Serialize};
 
 use super::location::Location;
@@ -195,7 +196,8 @@ pub(crate) struct ClusterArgs {
     /// Permanent identity of the data, as 32 hex digits [default: random]
     #[arg(long, value_parser = realm)]
     pub(super) realm: Option<String>,
-    /// Placement policy: EU27, EEA or EEA+ADEQUATE(<number of an adequacy decision>)
+    /// Placement policy: EU27, EEA, EEA+ADEQUATE(<number of an adequacy decision>), or a list of countries such as
+    /// ONLY(DE,AT)
     #[arg(long, default_value = "EU27", value_parser = policy)]
     pub(super) policy: String,
     /// Number of data groups at the bootstrap [default: 4]. They can be split later, but never merged
@@ -278,11 +280,12 @@ fn realm(text: &str) -> Result<String, &'static str> {
 }
 
 fn policy(text: &str) -> Result<String, &'static str> {
-    let is_valid =
-        matches!(text, "EU27" | "EEA") || (text.starts_with("EEA+ADEQUATE(") && text.ends_with(')'));
+    let is_valid = matches!(text, "EU27" | "EEA")
+        || (text.starts_with("EEA+ADEQUATE(") && text.ends_with(')'))
+        || listed_countries(text).is_some_and(|countries| countries.iter().all(|it| is_in_eea(it)));
     is_valid
         .then(|| text.to_owned())
-        .ok_or("expected EU27, EEA or EEA+ADEQUATE(<number>)")
+        .ok_or("expected EU27, EEA or EEA+ADEQUATE(<number>), or countries of the EEA, as in ONLY(DE,AT)")
 }
 
 fn absolute(text: &str) -> Result<String, &'static str> {

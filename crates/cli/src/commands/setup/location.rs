@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use eunoe_cli_common::failure::Failure;
-use eunoe_views::page::country::is_in_eea;
+use eunoe_views::page::country::{is_in_eea, listed_countries};
 
 const PORT_DEFAULT: u16 = 7400;
 /// Maximum length of a place or facility name, in bytes.
@@ -51,7 +51,7 @@ impl Location {
         let is_excluded = match policy {
             "EU27" => !is_in_eea(country) || matches!(country, "is" | "li" | "no"),
             "EEA" => !is_in_eea(country),
-            _ => false,
+            _ => listed_countries(policy).is_some_and(|listed| !listed.iter().any(|it| it == country)),
         };
         if is_excluded {
             let site = &self.site;
@@ -124,12 +124,14 @@ mod tests {
     #[test]
     fn the_policy_limits_the_country() {
         for (country, expected) in [
-            ("gr", [true, true]),
-            ("no", [false, true]),
-            ("ch", [false, false]),
+            ("gr", [true, true, true]),
+            ("fr", [true, true, false]),
+            ("no", [false, true, false]),
+            ("ch", [false, false, false]),
         ] {
             let location = Location::parse(&format!("10.0.0.1={country}/a/b")).unwrap();
-            let allowed = ["EU27", "EEA"].map(|policy| location.check_country(policy).is_ok());
+            let allowed =
+                ["EU27", "EEA", "ONLY(DE, GR)"].map(|policy| location.check_country(policy).is_ok());
             assert_eq!(allowed, expected, "{country}");
         }
     }

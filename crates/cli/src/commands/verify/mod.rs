@@ -63,18 +63,7 @@ pub(crate) enum VerifyCommand {
     },
     /// Verify a residency report. Checks that it contains exactly the log's entries on the location of nodes
     /// and copies, and reports what they do and do not prove
-    Residency {
-        /// Report file
-        report: PathBuf,
-        /// Verification policy that the report was issued for
-        #[arg(long, value_name = "FILE")]
-        policy: PathBuf,
-        /// Also require latency evidence: each node proved possession of its key and its data to another node
-        /// from within this many kilometres, such pairs connect all nodes, and no node responded faster than
-        /// its site allows
-        #[arg(long, value_name = "KM")]
-        within: Option<u64>,
-    },
+    Residency(residency::VerifyArgs),
     /// Verify a provider's statement of where a machine runs. Do this before you admit a node on the machine,
     /// and keep the token as evidence
     Machine(MachineArgs),
@@ -92,11 +81,7 @@ pub(crate) fn run(global: &Global, command: VerifyCommand) -> Result<(), Failure
             policy,
             age,
         } => log(global, &directory, &policy, &age),
-        VerifyCommand::Residency {
-            report,
-            policy,
-            within,
-        } => residency::verify(global, &report, &policy, within),
+        VerifyCommand::Residency(args) => residency::verify(global, args),
         VerifyCommand::Events(args) => events::run(global, &args),
         VerifyCommand::Machine(args) => machine::verify(global, &args),
         VerifyCommand::Evidence(arguments) => evidence::run(global, arguments),

@@ -2,18 +2,20 @@
 //! located. They also form a separate Merkle tree, so a summary entry proves to a reader that none is
 //! missing.
 
-use eunoe_evidence::RESIDENCY_ENTRIES_MAX;
+use std::ops::Range;
+
+use eunoe_evidence::{RESIDENCY_ENTRIES_MAX, RESIDENCY_PAGE_ENTRIES};
 use eunoe_merkle::Frontier;
 use eunoe_types::{DecodeError, Fault, NodeId, TimeMs, limits};
 
 use crate::control::query::index_of;
+use crate::control::scan;
 use crate::encoding::{List, fields, row, value};
 use crate::placement::Country;
 use crate::state_view::decoded;
 use crate::{StateView, table};
 
-/// Maximum number of residency entries in a report, which must contain all of them. Nothing stops the
-/// transparency log from exceeding this, so operators are warned in advance.
+/// Maximum number of residency entries in a report without pages.
 pub const RESIDENCY_REPORT_ENTRIES_MAX: usize = RESIDENCY_ENTRIES_MAX;
 
 /// Declares the jurisdictions of a node, in addition to its site.
@@ -92,7 +94,7 @@ pub(super) fn sink_key(kind: &str, site: &str) -> Vec<u8> {
 pub struct ResidencyEntries {
     /// Total number of entries.
     pub count: u64,
-    /// Leaf indexes of the first [`RESIDENCY_REPORT_ENTRIES_MAX`] entries, in log order.
+    /// Leaf indexes of the entries in log order: all of them, or those of the first page if the report needs pages.
     pub entries: Vec<u64>,
     /// Leaf indexes of each node's latest round-trip attestation, ordered by node id.
     pub measured: Vec<u64>,
@@ -106,20 +108,27 @@ pub fn residency_entry_count(view: &dyn StateView) -> Result<u64, Fault> {
     Ok(row.map_or(0, |row| row.tree.size()))
 }
 
+/// Returns the leaf indexes of those residency entries with these zero-based positions that exist.
+pub fn residency_leaves(view: &dyn StateView, positions: Range<u64>) -> Result<Vec<u64>, Fault> {
+    let from = residency_entry_key(positions.start);
+    let to = residency_entry_key(positions.end);
+    let rows = scan::range(view, &from, &to, false, usize::MAX)?;
+    rows.iter().map(|(_, index)| Ok(index_of(index)?)).collect()
+}
+
 /// Returns the entries covered by the latest summary, or `None` if there is no summary yet.
 pub fn summarised_residency(view: &dyn StateView) -> Result<Option<ResidencyEntries>, Fault> {
     let row = decoded(view, &ResidencyRow::key(), ResidencyRow::decode)?;
     let Some(summary) = row.and_then(|row| row.summary) else {
         return Ok(None);
     };
-    let count = usize::try_from(summary.size)
-        .unwrap_or(usize::MAX)
-        .min(RESIDENCY_REPORT_ENTRIES_MAX);
-    let rows = crate::control::scan::prefixed(view, &[table::RESIDENCY_ENTRY], count)?;
-    let entries = rows.iter().map(|(_, index)| index_of(index));
+    let listed = match summary.size > RESIDENCY_REPORT_ENTRIES_MAX as u64 {
+        true => RESIDENCY_PAGE_ENTRIES as u64,
+        false => summary.size,
+    };
     Ok(Some(ResidencyEntries {
         count: summary.size,
-        entries: entries.collect::<Result<_, DecodeError>>()?,
+        entries: residency_leaves(view, 0..listed)?,
         measured: summary.measured,
         summary: summary.leaf,
     }))

@@ -97,12 +97,13 @@ fn genesis_policy_applies_to_later_admissions() {
         control::placement_policy(&Rows::default()).expect("decodes"),
         None
     );
-    for policy in [Policy::Eu27, Policy::Eea] {
+    let listed = Policy::from_name("ONLY(AX,DE,GP)").expect("a valid policy");
+    for policy in [Policy::Eu27, Policy::Eea, listed] {
         let mut rows = bootstrapped(policy);
         assert_eq!(control::placement_policy(&rows).expect("decodes"), Some(policy));
         let norway = apply(&mut rows, &admit(2, "no/osl/osl1", GENESIS_TIME));
         let expected = match policy {
-            Policy::Eu27 => Reply::Rejected(Rejection::SiteNotAllowed),
+            Policy::Eu27 | Policy::Only(_) => Reply::Rejected(Rejection::SiteNotAllowed),
             Policy::Eea | Policy::EeaAdequate(_) => Reply::Done,
         };
         assert_eq!(norway, expected);
