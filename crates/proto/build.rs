@@ -48,6 +48,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             ".eunoe.accountability.v1.GetBreachReportResponse",
             "#[derive(Eq, Hash)]",
         )
+        .message_attribute(".eunoe.record.v1.AuditEvent", "#[derive(Eq, Hash)]")
+        .message_attribute(".eunoe.record.v1.AuditSpoolEntry", "#[derive(Eq, Hash)]")
+        .enum_attribute(".eunoe.record.v1.AuditSpoolEntry.change", "#[derive(Eq, Hash)]")
         .codec_path("crate::codec::SizedCodec")
         .extern_path(".google.rpc.Status", "::tonic_types::Status")
         // Skip the derived `Debug`, which could leak content into log output. See lib.rs.

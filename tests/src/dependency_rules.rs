@@ -204,6 +204,7 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "eunoe-types",
             "eunoe-core",
             "eunoe-crypto",
+            "eunoe-proto",
             "eunoe-store",
             "eunoe-vault",
         ],
@@ -343,6 +344,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     (
         "prost",
         &[
+            "eunoe-attack",
             "eunoe-node",
             "eunoe-cluster",
             "eunoe-chat",

@@ -73,6 +73,8 @@ values! {
     Hold = "hold",
     /// An entry of the access ledger.
     Access = "access",
+    /// That an audit event is about a person, or is an agent's refused call.
+    AuditEvent = "audit_event",
 }
 
 /// A cell of the inventory.
@@ -151,7 +153,8 @@ pub struct Duties {
     pub export: Duty<Export>,
     /// Whether its loss outlasts a restore.
     pub restore: Duty<Restore>,
-    /// Whether it moves to another tenant or cluster. The export counts what does not, and prints the reason.
+    /// Whether it moves to another tenant or cluster. The export counts the tenant's records that do not, and
+    /// prints the reason.
     pub moves: Duty<Move>,
 }
 
@@ -207,6 +210,10 @@ impl Value {
             ),
             Self::Access => (
                 No(NO_TEXT), No(NO_TEXT), Person, every, No(UNCHANGED), No("they record reads of the source"),
+            ),
+            Self::AuditEvent => (
+                No(NO_TEXT), No(NO_TEXT), Person, No("it is a security record of staff, which a DPO lists by person"),
+                No(UNCHANGED), No("they record calls to the source"),
             ),
         };
         Duties { mask, lookup, end, export, restore, moves }

@@ -26,6 +26,17 @@ fn stub(channel: Connection) -> AuditServiceClient<Connection> {
     AuditServiceClient::new(channel).max_decoding_message_size(REPORT_BYTES_MAX)
 }
 
+/// Whether a request has a filter that release 0.3.0 does not know.
+fn has_later_filter(request: &ListAuditEventsRequest) -> bool {
+    let known = ListAuditEventsRequest {
+        after: request.after.clone(),
+        tenant: request.tenant.clone(),
+        user: request.user.clone(),
+        ..ListAuditEventsRequest::default()
+    };
+    *request != known
+}
+
 impl<'a> Audit<'a> {
     pub(crate) fn new(client: &'a Client) -> Self {
         Self { client }
@@ -101,12 +112,25 @@ impl<'a> Audit<'a> {
         self.client.call(Repeat::Safe, request, rpc).await
     }
 
-    /// Returns the next audit events. Requires the auditor role for all tenants.
+    /// Returns the next audit events. Requires the role auditor, or dpo for one tenant.
+    ///
+    /// # Errors
+    ///
+    /// `UNIMPLEMENTED` if the node's release ignores one of the filters, because it would return other events too.
     pub async fn events(
         &self,
         request: ListAuditEventsRequest,
     ) -> Result<ListAuditEventsResponse, ClientError> {
-        let rpc = |channel, request| async move { stub(channel).list_audit_events(request).await };
+        let rpc = |channel, request: tonic::Request<ListAuditEventsRequest>| async move {
+            let needs_all_filters = has_later_filter(request.get_ref());
+            let response = stub(channel).list_audit_events(request).await?;
+            match needs_all_filters && !response.get_ref().all_filters_applied {
+                true => Err(tonic::Status::unimplemented(
+                    "this filter of audit events needs nodes of 0.4.0 or later",
+                )),
+                false => Ok(response),
+            }
+        };
         self.client.call(Repeat::Safe, request, rpc).await
     }
 

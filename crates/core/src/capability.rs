@@ -195,6 +195,10 @@ capabilities! {
         ShortIds,
         /// A policy can let people edit and redact their own messages.
         OwnChanges,
+        /// Audit events have their second version, with the issuer, the people and the values.
+        DetailedEvents,
+        /// Tokens can be revoked in one tenant.
+        TenantRevocations,
     }
 }
 

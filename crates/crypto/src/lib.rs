@@ -14,6 +14,7 @@ mod deferred;
 mod entropy;
 mod envelope;
 mod error;
+mod event_key;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 mod handover;
@@ -37,6 +38,7 @@ pub use deferred::DeferredShare;
 pub use entropy::{Entropy, EntropyError, OsEntropy, PooledEntropy};
 pub use envelope::{ENVELOPE_OVERHEAD, Opener, open, seal, seal_into};
 pub use error::{KeyError, OpenError, SealError};
+pub use event_key::{EVENT_SALT_BYTES, EventKey};
 pub use handover::HandOver;
 pub use locator::{IndexKind, Locator, LocatorKey};
 pub use lookup::{LookupKey, RequesterKey};

@@ -74,4 +74,14 @@ impl LocatorKey {
     pub fn token_subject(&self, subject: &str) -> [u8; 32] {
         keyed(&self.0, &[&[0], subject.as_bytes()])
     }
+
+    /// Computes the pseudonym of a staff account in audit events. An empty `issuer` stands for all issuers. It equals no
+    /// locator, because no [`IndexKind`] is 255.
+    pub fn account(&self, issuer: &str, subject: &str) -> [u8; 32] {
+        let length = (issuer.len() as u64).to_le_bytes();
+        keyed(
+            &self.0,
+            &[&[u8::MAX], &length, issuer.as_bytes(), subject.as_bytes()],
+        )
+    }
 }

@@ -354,6 +354,7 @@ pub fn state(shared: &NodeContext, requester: NodeId) -> PeerState {
         without_quorum: without_quorum.map(GroupHandle::id).collect(),
         vault: shared.vault.descriptor().class,
         trust: (shared.authorities.trust)(),
+        grants_sha256: (shared.authorities.grants_sha256)(),
         time: env::now(),
         clock: groups.as_ref().and_then(|groups| groups.clock().report()),
         lease_ms: shared.config.erasure.lease_ms(),

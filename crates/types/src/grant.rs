@@ -58,6 +58,16 @@ impl Grant {
         }
     }
 
+    /// The roles.
+    pub fn roles(&self) -> impl Iterator<Item = Role> {
+        self.roles.iter().copied()
+    }
+
+    /// The listed tenants, or `None` for all.
+    pub fn tenants(&self) -> Option<&BTreeSet<TenantId>> {
+        self.tenants.as_ref()
+    }
+
     /// Whether a credential may have this role.
     pub fn has_role(&self, role: Role) -> bool {
         self.roles.contains(&role)

@@ -35,6 +35,9 @@ pub struct Args {
     /// Print the recovered plaintexts.
     #[arg(long)]
     pub plaintexts: bool,
+    /// Count the audit events that this reference or token subject finds.
+    #[arg(long, value_name = "NAME")]
+    pub person: Vec<String>,
     /// Limit the trials of candidate keys on pages that no known key decrypts. The limit applies separately
     /// to top pages and to all others. Each trial takes about a microsecond.
     #[arg(long, value_name = "COUNT", default_value_t = PAGE_TRIALS)]
@@ -60,7 +63,7 @@ impl Args {
         }
         self.key_backends.open_copies(&mut evidence);
         let memory = self.search_memory(&evidence)?;
-        Report::of(&evidence, &memory, self.plaintexts)
+        Report::of(&evidence, &memory, self.plaintexts, &self.person)
     }
 
     fn search_memory(&self, evidence: &Evidence) -> Result<MemoryKeys, AttackError> {

@@ -20,6 +20,8 @@ const PAGE_DOMAIN: &[u8] = b"eunoe/page/v1";
 pub struct DecryptedKeys {
     /// The number of decrypted versions of the `meta` page, from which locators are derived.
     pub meta: usize,
+    /// The secret in that page.
+    pub(crate) locator_root: Option<SecretKey>,
     /// The keys from decrypted records, by generation.
     pub(crate) keys: BTreeMap<Kid, BTreeMap<u32, SecretKey>>,
     /// Keys whose generation is unknown.
@@ -139,8 +141,10 @@ impl<'a> Search<'a> {
         for root in roots.iter().copied().chain(&memory.roots) {
             let keys = PageKeys::derive(root);
             let metas = ciphertexts.pages(PageId::META);
-            let opening = metas.filter(|page| MetaPage::open(&keys, self.realm, page).is_ok());
-            self.opened.meta += opening.count();
+            for (_, meta) in metas.filter_map(|page| MetaPage::open(&keys, self.realm, page).ok()) {
+                self.opened.meta += 1;
+                self.opened.locator_root = Some(meta.locator_root);
+            }
             for tree in [Tree::Key, Tree::Index] {
                 self.open_interior(PageId::top(tree), &keys);
             }

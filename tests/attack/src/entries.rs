@@ -4,7 +4,7 @@
 //! An entry's checksum is salted with its position, which an image does not preserve, so an entry counts as
 //! found if all of it decodes. An entry that the file system stores in several pieces is not found.
 
-use eunoe_core::control::{self, Command, RightsAction, WriteRecords};
+use eunoe_core::control::{self, AuditCommand, Command, RightsAction, WriteRecords};
 use eunoe_core::data::{self, Operation};
 use eunoe_types::Decoder;
 
@@ -113,6 +113,9 @@ fn add_control(evidence: &mut Evidence, command: &Command<'_>) {
         evidence
             .vault_copies
             .extend(copy.map(|copy| (report.node, copy.root, copy.bytes)));
+    }
+    if let Command::Audit(AuditCommand::Append { batch, .. }) = command {
+        evidence.audit_batches.insert(batch.events.clone());
     }
     if let Command::StagePages { pages, .. } = command {
         pages.iter().for_each(|found| page(evidence, found));

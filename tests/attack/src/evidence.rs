@@ -51,6 +51,8 @@ pub struct Evidence {
     pub(crate) roots: Roots,
     /// The copies of vaults, each with its node and the root of its share.
     pub(crate) vault_copies: BTreeSet<(NodeId, (u64, u32), Vec<u8>)>,
+    /// The encoded batches of audit events.
+    pub(crate) audit_batches: BTreeSet<Vec<u8>>,
     pub(crate) counts: Counts,
     /// The parts of the evidence that could not be read, with the reasons.
     pub(crate) unread: Vec<(PathBuf, String)>,

@@ -1,5 +1,6 @@
 //! The report of how much of the written data the found keys can decrypt.
 
+mod events;
 mod records;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -96,6 +97,10 @@ pub struct Report {
     pub names: BTreeMap<&'static str, Tally>,
     /// Records, such as consents, attributes and cases, counting each version separately.
     pub records: BTreeMap<&'static str, Tally>,
+    /// Audit events, by the most advanced state among the found keys that recognise their pseudonyms, or as `unlinked`.
+    pub events: BTreeMap<&'static str, u64>,
+    /// For each given name, the audit events that the name alone finds. Empty without a root.
+    pub events_by_name: BTreeMap<String, usize>,
     /// The recovered plaintexts, if requested.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub texts: Vec<Text>,
@@ -103,12 +108,17 @@ pub struct Report {
 
 impl Report {
     /// Decrypts everything that the roots in the evidence and the keys from memory can. With `texts`, the
-    /// report includes the plaintexts.
+    /// report includes the plaintexts. It also looks for each of `names` in the audit events.
     ///
     /// # Errors
     ///
     /// If the evidence identifies no realm, or there is no memory for keys.
-    pub fn of(evidence: &Evidence, memory: &MemoryKeys, texts: bool) -> Result<Self, AttackError> {
+    pub fn of(
+        evidence: &Evidence,
+        memory: &MemoryKeys,
+        texts: bool,
+        names: &[String],
+    ) -> Result<Self, AttackError> {
         let found = evidence
             .roots
             .found_with(&evidence.sub_key_commitments, &memory.sub_keys);
@@ -144,6 +154,7 @@ impl Report {
             report.add_conversation(&mut reader, *id, conversation);
         }
         report.add_records(&mut reader, &evidence.contents.records);
+        report.add_events(evidence, &opened, &reader.arena, names)?;
         report.texts = reader.texts.unwrap_or_default();
         Ok(report)
     }

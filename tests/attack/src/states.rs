@@ -64,6 +64,11 @@ fn add_control(evidence: &mut Evidence, view: &dyn StateView) -> Result<(), Faul
             .vault_copies
             .extend(copy.map(|copy| (node.id, copy.root, copy.bytes)));
     }
+    let mut next_leaf = 0;
+    while let Some((leaf, batch)) = control::audit_batches(view, next_leaf, 1)?.pop() {
+        evidence.audit_batches.insert(batch.events);
+        next_leaf = leaf + 1;
+    }
     for (key, _) in rows_of(view, KEY_STATE)? {
         let kid = key.get(1..).and_then(|kid| Kid::try_from(kid).ok());
         let Some(kid) = kid else { continue };

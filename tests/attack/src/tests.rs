@@ -16,7 +16,7 @@ fn read(evidence: &Evidence, roots: &[&SecretKey]) -> Report {
         roots: roots.iter().map(|root| root.duplicate()).collect(),
         ..MemoryKeys::default()
     };
-    Report::of(evidence, &memory, true).expect("an attack")
+    Report::of(evidence, &memory, true, &[]).expect("an attack")
 }
 
 fn texts(report: &Report) -> Vec<&str> {
@@ -109,7 +109,7 @@ fn edits_and_attachments_are_unreadable_once_a_key_is_erased() {
 
 #[test]
 fn evidence_that_names_no_realm_is_an_error() {
-    assert!(Report::of(&Evidence::new(), &MemoryKeys::default(), false).is_err());
+    assert!(Report::of(&Evidence::new(), &MemoryKeys::default(), false, &[]).is_err());
 }
 
 #[test]
@@ -172,10 +172,10 @@ fn a_root_and_a_record_key_are_found_at_any_byte_of_a_memory() {
 
     // One record key cannot decrypt content that needs three more, but the root can.
     let with_key = search_dump(&evidence, &dump_with(world.key(SUBJECT), 8), 0);
-    let report = Report::of(&evidence, &with_key, true).expect("an attack");
+    let report = Report::of(&evidence, &with_key, true, &[]).expect("an attack");
     assert_eq!((report.keys["unknown"].read, report.texts.len()), (1, 0));
     let with_root = search_dump(&evidence, &dump_with(&first.root, 9), 0);
-    let report = Report::of(&evidence, &with_root, true).expect("an attack");
+    let report = Report::of(&evidence, &with_root, true, &[]).expect("an attack");
     assert!(texts(&report).contains(&SECRET));
 }
 
@@ -201,14 +201,14 @@ fn sub_keys_in_memory_reconstruct_the_root_when_all_are_found() {
     let two = search_dump(&evidence, &dumps[..2].concat(), 0);
     assert_eq!(two.counts(), (0, 2, 0, 0));
     assert!(
-        Report::of(&evidence, &two, true)
+        Report::of(&evidence, &two, true, &[])
             .expect("an attack")
             .texts
             .is_empty()
     );
     let all = search_dump(&evidence, &dumps.concat(), 0);
     assert_eq!(all.counts(), (0, 3, 0, 0));
-    let report = Report::of(&evidence, &all, true).expect("an attack");
+    let report = Report::of(&evidence, &all, true, &[]).expect("an attack");
     assert_eq!(report.roots[0].from, "shares");
     assert!(texts(&report).contains(&SECRET));
 }
@@ -220,14 +220,14 @@ fn aligned_page_key_is_found_and_decrypts_its_page() {
     let evidence = world.evidence(&[&first, &second]);
     let found = search_dump(&evidence, &dump_with(&first.leaf_key, 800), TRIALS);
     assert_eq!(found.counts(), (0, 0, 1, 0));
-    let report = Report::of(&evidence, &found, true).expect("an attack");
+    let report = Report::of(&evidence, &found, true, &[]).expect("an attack");
     assert_eq!(report.keys["unknown"].read, 1);
 
     // A node may hold the derived key that encrypts the top page instead of the root itself.
     let derived = SecretKey::derive("eunoe v1 page", first.root.expose());
     let found = search_dump(&evidence, &dump_with(&derived, 80), TRIALS);
     assert_eq!(found.counts(), (0, 0, 1, 0));
-    let report = Report::of(&evidence, &found, true).expect("an attack");
+    let report = Report::of(&evidence, &found, true, &[]).expect("an attack");
     assert!(texts(&report).contains(&SECRET));
 
     let bounded = search_dump(&evidence, &dump_with(&first.leaf_key, 800), 10);

@@ -55,6 +55,7 @@ pub(crate) fn marker(value: Value) -> String {
         (Value::Notice, "\"type\":\"notice_shown\""),
         (Value::Restriction, "\"type\":\"restriction\""),
         (Value::Access, "\"type\":\"access\""),
+        (Value::AuditEvent, "\"event.action\""),
     ];
     match without_text.into_iter().find(|(it, _)| *it == value) {
         Some((_, marker)) => marker.to_owned(),
@@ -176,9 +177,12 @@ async fn plant_values(shop: &Tenant<'_>, client: &Client, chat: &str) {
             }
             Value::Access => vec![format!("read {chat}")],
             // The others need these, so they are already stored.
-            Value::ExternalRef | Value::Reference | Value::Link | Value::Notice | Value::Decision => {
-                Vec::new()
-            }
+            Value::ExternalRef
+            | Value::Reference
+            | Value::Link
+            | Value::Notice
+            | Value::Decision
+            | Value::AuditEvent => Vec::new(),
         };
         for line in lines {
             shop.run(&line).await;

@@ -1,6 +1,7 @@
 //! The policy gate, which every call with personal data passes (docs/design/rights.md#the-policy-check).
 
 pub mod ended;
+mod event_keys;
 pub mod growth;
 mod json_numbers;
 pub mod masking;

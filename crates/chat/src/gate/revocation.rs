@@ -22,30 +22,41 @@ fn of_key(kid: &Kid) -> String {
 }
 
 impl PolicyGate {
-    /// Returns the names that must be revoked with a token's subject, in all tenants.
-    pub async fn names_to_revoke(&self, subject: &str) -> ApiResult<BTreeSet<String>> {
-        let mut names = BTreeSet::new();
+    /// Returns one tenant, or with `None` all whose names the cluster stores.
+    pub(super) async fn tenants_in(&self, scope: Option<&TenantId>) -> ApiResult<Vec<TenantId>> {
+        let mut all = Vec::from_iter(scope.cloned());
         let mut token = String::new();
-        while self.context.records().supports(Capability::TenantNames).await? {
+        while scope.is_none() && self.context.records().supports(Capability::TenantNames).await? {
             let (tenants, next) = self.context.named_tenants(&token).await?;
-            for id in tenants.iter().filter_map(|(_, name)| TenantId::new(name).ok()) {
-                let Some(tenant) = self.context.keys.known_tenant(&id)? else {
-                    continue;
-                };
-                let rules = self.rules(tenant.key().kid())?;
-                names.extend(
-                    other_spellings(&rules, subject)
-                        .last()
-                        .map(|form| of_spellings(&rules, form)),
-                );
-                let named = self.resolve(&tenant, subject, Reach::Named)?.all();
-                let owned = Reach::Owned.of(&self.context.groups, &named)?.all();
-                names.extend(owned.iter().filter(|kid| !named.contains(kid)).map(of_key));
-            }
+            all.extend(tenants.iter().filter_map(|(_, name)| TenantId::new(name).ok()));
             if next.is_empty() {
                 break;
             }
             token = next;
+        }
+        Ok(all)
+    }
+
+    /// Returns the names that must be revoked with a token's subject, in one tenant or with `None` in all.
+    pub async fn names_to_revoke(
+        &self,
+        scope: Option<&TenantId>,
+        subject: &str,
+    ) -> ApiResult<BTreeSet<String>> {
+        let mut names = BTreeSet::new();
+        for id in self.tenants_in(scope).await? {
+            let Some(tenant) = self.context.keys.known_tenant(&id)? else {
+                continue;
+            };
+            let rules = self.rules(tenant.key().kid())?;
+            names.extend(
+                other_spellings(&rules, subject)
+                    .last()
+                    .map(|form| of_spellings(&rules, form)),
+            );
+            let named = self.resolve(&tenant, subject, Reach::Named)?.all();
+            let owned = Reach::Owned.of(&self.context.groups, &named)?.all();
+            names.extend(owned.iter().filter(|kid| !named.contains(kid)).map(of_key));
         }
         Ok(names)
     }

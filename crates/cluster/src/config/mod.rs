@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 
 use eunoe_core::placement::{Policy, Site};
 use eunoe_types::limits::{DATA_GROUPS_MAX, VOTERS_MAX};
-use eunoe_types::{Grant, GrantError, NodeId, Realm};
+use eunoe_types::{Grant, GrantError, NodeId, Realm, Role};
 
 use crate::identity::peer::{PeerEntry, SpkiHash};
 use machine::Machine;
@@ -230,7 +230,7 @@ impl Config {
         [backup, vault, collector].into_iter().flatten()
     }
 
-    /// Returns a warning for each source of credentials that is trusted for every role without a setting for that.
+    /// Returns a warning for each source of credentials that is trusted for every role or agent without a setting for that.
     pub fn grant_warnings(&self) -> Vec<String> {
         let is_open = |it: &Oidc| it.is_in_oidc_table && it.grant == Grant::all();
         let issuer = (!self.development && self.issuers.iter().any(is_open)).then_some(
@@ -239,7 +239,19 @@ impl Config {
         let authority = (!self.tls.client_authorities.is_empty() && self.tls.ca_grant == Grant::all()).then_some(
             "the authorities in `tls.ca`, and any below them, may issue every role; limit them with `tls.ca_roles`",
         );
-        issuer.into_iter().chain(authority).map(str::to_owned).collect()
+        let names_any_agent = |it: &Oidc| {
+            it.grant.has_role(Role::Subject) && !it.subject_prefix.is_empty() && it.agent_prefix.is_none()
+        };
+        let agents = self.issuers.iter().any(names_any_agent).then_some(
+            "an issuer with `subject_prefix` may name anyone but a known visitor in `eunoe_agent`; limit it with \
+             `agent_prefix`",
+        );
+        issuer
+            .into_iter()
+            .chain(authority)
+            .chain(agents)
+            .map(str::to_owned)
+            .collect()
     }
 
     fn check(&self) -> Result<(), ConfigError> {

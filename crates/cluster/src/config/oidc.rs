@@ -46,6 +46,8 @@ pub struct Oidc {
     pub default_tenant: Option<TenantId>,
     /// How each subject must start. It may be empty.
     pub subject_prefix: String,
+    /// How the reference in the claim `eunoe_agent` must start, if that is configured.
+    pub agent_prefix: Option<String>,
     /// Whether it is `[identity.oidc]`, whose tokens need a subject only for the roles agent and subject.
     pub is_in_oidc_table: bool,
 }
@@ -78,6 +80,9 @@ struct OidcFile {
     default_tenant: Option<String>,
     /// Refuses a token whose subject does not start with this text, so that the issuer cannot act as other people.
     subject_prefix: Option<String>,
+    /// Refuses a token whose `eunoe_agent` does not start with this text, so that the issuer cannot add other people to
+    /// a conversation. Set it for every issuer of visitors that has a `subject_prefix`.
+    agent_prefix: Option<String>,
     /// The issuer's public keys, as a JSON Web Key Set. The node reloads the file when it changes. Set either
     /// this or `jwks_url`.
     jwks_file: Option<PathBuf>,
@@ -149,6 +154,7 @@ impl OidcFile {
             default_tenant: default_tenant.transpose()?,
             grant,
             subject_prefix: self.subject_prefix.unwrap_or_default(),
+            agent_prefix: self.agent_prefix,
             is_in_oidc_table,
         };
         oidc.check(prefix)?;
@@ -184,6 +190,7 @@ impl Oidc {
         ]
         .into_iter()
         .chain(country.map(|claim| ("country_claim", claim)))
+        .chain(self.agent_prefix.as_ref().map(|prefix| ("agent_prefix", prefix)))
         .chain((!self.subject_prefix.is_empty()).then_some(("subject_prefix", &self.subject_prefix)))
         {
             require(is_text(text), name, "must be 1 to 256 printable characters")?;

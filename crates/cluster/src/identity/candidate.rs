@@ -12,6 +12,8 @@ pub struct Authorities {
     pub verify: VerifyCandidate,
     /// Describes them, if that is possible.
     pub trust: Box<dyn Fn() -> Option<Trust> + Send + Sync>,
+    /// Returns a hash of the settings that decide which clients the node accepts, if it has any.
+    pub grants_sha256: Box<dyn Fn() -> Option<[u8; 32]> + Send + Sync>,
 }
 
 /// A joining node, as identified by its certificate.

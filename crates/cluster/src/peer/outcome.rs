@@ -283,6 +283,8 @@ pub struct PeerState {
     pub vault: VaultClass,
     /// The authorities that it depends on. `None` from releases before cluster version 8.
     pub trust: Option<Trust>,
+    /// A hash of the settings that decide which clients it accepts. `None` from releases before cluster version 18.
+    pub grants_sha256: Option<[u8; 32]>,
     /// Its wall-clock time.
     pub time: TimeMs,
     /// The cluster's time as it keeps it. `None` until it has read the clocks, and from older releases.

@@ -5,7 +5,7 @@ use std::sync::{Arc, PoisonError};
 
 use eunoe_core::record::{self, Collection, RecordName};
 use eunoe_core::{StateView, control};
-use eunoe_crypto::{IndexKind, IndexRecord, LeafName, Locator, LocatorKey, LookupKey};
+use eunoe_crypto::{EventKey, IndexKind, IndexRecord, LeafName, Locator, LocatorKey, LookupKey};
 use eunoe_types::{Bucket, ConversationId, Fault, Kid, TenantId, limits};
 
 use super::Unsealed;
@@ -83,6 +83,18 @@ impl Unsealed {
     /// The keyed hash under which the revocation of a subject's tokens is stored.
     pub fn token_subject(&self, subject: &str) -> [u8; 32] {
         self.root_locator.token_subject(subject)
+    }
+
+    /// The pseudonym of a staff account in audit events. An empty `issuer` stands for all issuers.
+    pub fn account(&self, issuer: &str, subject: &str) -> [u8; 32] {
+        self.root_locator.account(issuer, subject)
+    }
+
+    /// The key of a person's pseudonyms in audit events, even if they are fenced. `None` if they are erased.
+    pub fn event_key(&self, view: &dyn StateView, person: Kid) -> Result<Option<EventKey>, KeyringError> {
+        let record = self.record(view, person)?;
+        let first = record.as_ref().and_then(|record| record.generations.first());
+        Ok(first.map(|first| EventKey::derive(&first.key)))
     }
 
     /// Looks up a tenant by name.

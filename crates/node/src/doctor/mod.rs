@@ -4,6 +4,7 @@ mod authorities;
 mod backups;
 mod disaster;
 mod erasures;
+mod grants;
 mod links;
 mod quorums;
 mod receipts;
@@ -189,6 +190,7 @@ pub fn findings(status: &Status, config: &Config, erasures: &Erasures) -> Vec<Fi
         vaults(status, config.development),
         receipts::check(members(status), &config.audit, config.development),
         authorities::check(members(status)),
+        grants::check(members(status)),
         backups::backups(status, &survival, env::now().0),
         disaster::check(status.backups.as_ref(), retention.as_deref()),
         clocks(status),

@@ -112,21 +112,28 @@ impl Trail {
             let (salt, events) = self.spool.batch(salt);
             // Without the file, only a crash right now would anchor them twice.
             self.sync().await;
-            let batch = AuditBatch {
+            let mut batch = AuditBatch {
                 node_id: node.0,
                 salt,
                 events,
+                second_version: false,
             };
-            let command = AuditCommand::Append {
-                node,
-                previous: control.with_view(|view| control::audit_head(view, node))??.digest,
-                digest: json::digest(&batch),
-                batch: control::AuditBatch {
-                    time: groups.clock().start_of_wait(),
-                    events: batch.encode_to_vec(),
-                },
-            };
-            propose(groups, command).await?;
+            let previous = control.with_view(|view| control::audit_head(view, node))??.digest;
+            // An earlier attempt may have stored the first version, before the cluster was upgraded.
+            if previous != json::digest(&batch) {
+                batch.second_version =
+                    control.with_view(|view| Capability::DetailedEvents.is_enabled(view))??;
+                let command = AuditCommand::Append {
+                    node,
+                    previous,
+                    digest: json::digest(&batch),
+                    batch: control::AuditBatch {
+                        time: groups.clock().start_of_wait(),
+                        events: batch.encode_to_vec(),
+                    },
+                };
+                propose(groups, command).await?;
+            }
             is_due = self.spool.finish_batch();
         }
         Ok(())

@@ -34,7 +34,10 @@ impl Counters {
     /// Counts a call, and returns whether it is the first since the last events.
     pub(super) fn add(&mut self, mut event: Event, now: TimeMs) -> bool {
         let kinds = self.counts.len();
-        for (limit, credential) in [(KINDS, event.credential), (2 * KINDS, Credential::default())] {
+        for (limit, credential) in [
+            (KINDS, event.credential.clone()),
+            (2 * KINDS, Credential::default()),
+        ] {
             if kinds >= limit && !self.counts.contains_key(&event) {
                 let ending = (event.ending.0, "");
                 event = Event {

@@ -3,20 +3,63 @@
 
 use std::collections::BTreeMap;
 
-use eunoe_proto::record::{AuditBatch, AuditOutcome};
+use eunoe_proto::record::{AuditBatch, AuditEvent, AuditOutcome};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-fn time(ms: u64) -> Value {
-    let time = i64::try_from(ms)
-        .ok()
-        .and_then(|ms| Timestamp::from_millisecond(ms).ok());
-    time.filter(|_| ms > 0).map(|time| format!("{time:.3}")).into()
+use super::trust;
+
+/// The version of the schema whose fields the second version of an event has.
+const ECS_VERSION: &str = "8.11.0";
+
+/// Formats a time, unless it is 0 or beyond the calendar.
+pub(super) fn time(ms: u64) -> Option<String> {
+    let time = Timestamp::from_millisecond(i64::try_from(ms).ok()?).ok()?;
+    (ms > 0).then(|| format!("{time:.3}"))
 }
 
-/// Returns a batch's event, without the keys that have no value. The digest does not cover the cursor.
-pub(super) fn line(batch: &AuditBatch, number: usize, cursor: &str) -> String {
+/// Returns the keys that the second version adds or replaces.
+fn second_version(event: &AuditEvent) -> Vec<(String, Value)> {
+    let category = match event.action.as_str() {
+        "Authenticate" | "Handshake" => "authentication",
+        "Gap" => "process",
+        trust::ACTION => "configuration",
+        _ => "api",
+    };
+    let people = Vec::from_iter(event.people.iter().map(hex::encode));
+    let mut keys = vec![
+        ("ecs.version", json!(ECS_VERSION)),
+        ("eunoe.issuer", json!(event.issuer)),
+        ("eunoe.people", json!((!people.is_empty()).then_some(people))),
+        ("event.category", json!([category])),
+        ("event.kind", json!("event")),
+    ];
+    if event.action == trust::ACTION {
+        let kind = if event.reason == "changed" {
+            "change"
+        } else {
+            "info"
+        };
+        keys.push(("event.type", json!([kind])));
+    }
+    let values = event.values.iter();
+    let values = values.map(|it| (format!("eunoe.values.{}", it.name), json!(it.text)));
+    keys.into_iter()
+        .map(|(key, value)| (key.to_owned(), value))
+        .chain(values)
+        .collect()
+}
+
+/// What a listing adds to a line. The digest does not cover it.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Added<'a> {
+    pub(super) cursor: &'a str,
+    pub(super) user_name: &'a str,
+}
+
+/// Returns a batch's event, without the keys that have no value.
+pub(super) fn line(batch: &AuditBatch, number: usize, added: Added<'_>) -> String {
     let event = &batch.events[number];
     let (outcome, kind) = match event.outcome() {
         AuditOutcome::Unspecified => ("unknown", "info"),
@@ -24,18 +67,18 @@ pub(super) fn line(batch: &AuditBatch, number: usize, cursor: &str) -> String {
         AuditOutcome::Failure => ("failure", "error"),
         AuditOutcome::Denied => ("failure", "denied"),
     };
-    let mut keys = BTreeMap::from([
-        ("@timestamp", time(event.time_ms)),
+    let first_version = [
+        ("@timestamp", json!(time(event.time_ms))),
         ("client.geo.country_iso_code", json!(event.country.to_uppercase())),
         ("eunoe.count", json!(event.count)),
-        ("eunoe.cursor", json!(cursor)),
+        ("eunoe.cursor", json!(added.cursor)),
         ("eunoe.key_sha256", json!(hex::encode(&event.key))),
         ("eunoe.object.id", json!(event.object_id)),
         ("eunoe.object.type", json!(event.object_type)),
         ("eunoe.token_sha256", json!(hex::encode(&event.token))),
         ("event.action", json!(event.action)),
         ("event.dataset", json!("eunoe.audit")),
-        ("event.end", time(event.end_ms)),
+        ("event.end", json!(time(event.end_ms))),
         (
             "event.id",
             json!(format!("{}-{number}", hex::encode(&batch.salt))),
@@ -46,15 +89,20 @@ pub(super) fn line(batch: &AuditBatch, number: usize, cursor: &str) -> String {
         ("organization.id", json!(hex::encode(&event.tenant))),
         ("service.node.name", json!(batch.node_id.to_string())),
         ("user.hash", json!(hex::encode(&event.user))),
+        ("user.name", json!(added.user_name)),
         ("user.roles", json!([event.role])),
-    ]);
+    ];
+    let mut keys = BTreeMap::from(first_version.map(|(key, value)| (key.to_owned(), value)));
+    if batch.second_version {
+        keys.extend(second_version(event));
+    }
     keys.retain(|_, value| !value.is_null() && *value != "" && *value != json!([""]));
     serde_json::to_string(&keys).expect("the keys are strings")
 }
 
 /// Returns the SHA-256 of a batch's lines, each with a line feed and without a cursor.
 pub(super) fn digest(batch: &AuditBatch) -> [u8; 32] {
-    let lines = (0..batch.events.len()).map(|number| line(batch, number, "") + "\n");
+    let lines = (0..batch.events.len()).map(|number| line(batch, number, Added::default()) + "\n");
     lines.fold(Sha256::new(), Sha256::chain_update).finalize().into()
 }
 
@@ -83,7 +131,38 @@ mod tests {
                 r#""event.id":"ab-1","event.outcome":"unknown","event.type":["info"],"service.node.name":"3"}"#,
             ),
         ];
-        assert_eq!([line(&batch, 0, ""), line(&batch, 1, "")], lines);
+        assert_eq!(
+            [
+                line(&batch, 0, Added::default()),
+                line(&batch, 1, Added::default())
+            ],
+            lines
+        );
         assert_eq!(digest(&batch)[..], Sha256::digest(lines.join("\n") + "\n")[..]);
+    }
+
+    #[test]
+    fn only_a_batch_of_the_second_version_has_its_keys_and_they_never_change() {
+        let stored = "0803 1201ab 1a17 0801 1801 220141 7a0149 82010105 8a0106 0a016e 120176 2001";
+        let stored = stored.replace(' ', "");
+        let mut batch = AuditBatch::decode(&hex::decode(stored).unwrap()[..]).unwrap();
+        assert_eq!(
+            line(&batch, 0, Added::default()),
+            concat!(
+                r#"{"@timestamp":"1970-01-01T00:00:00.001Z","ecs.version":"8.11.0","eunoe.count":1,"eunoe.issuer":"I","#,
+                r#""eunoe.people":["05"],"eunoe.values.n":"v","event.action":"A","event.category":["api"],"#,
+                r#""event.dataset":"eunoe.audit","event.id":"ab-0","event.kind":"event","event.outcome":"unknown","#,
+                r#""event.type":["info"],"service.node.name":"3"}"#,
+            )
+        );
+        batch.second_version = false;
+        assert_eq!(
+            line(&batch, 0, Added::default()),
+            concat!(
+                r#"{"@timestamp":"1970-01-01T00:00:00.001Z","eunoe.count":1,"event.action":"A","#,
+                r#""event.dataset":"eunoe.audit","event.id":"ab-0","event.outcome":"unknown","event.type":["info"],"#,
+                r#""service.node.name":"3"}"#,
+            )
+        );
     }
 }

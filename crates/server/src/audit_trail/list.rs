@@ -5,10 +5,12 @@ use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
 use eunoe_core::control::{self, GenesisRow};
 use eunoe_proto::audit::{ListAuditEventsRequest, ListAuditEventsResponse};
 use eunoe_proto::record::AuditBatch;
-use eunoe_types::{Fault, Retry, TenantId, limits};
+use eunoe_types::{Fault, TenantId};
 use prost::Message as _;
 
-use super::{Trail, json};
+use super::Trail;
+use super::filter::{Filter, sealed};
+use super::json::{self, Added};
 
 /// The most batches of a response. Their bytes are limited too.
 const BATCHES_MAX: usize = 256;
@@ -29,16 +31,13 @@ fn resume(cursor: &str, genesis: &GenesisRow) -> Option<(u64, usize)> {
     })
 }
 
-fn sealed() -> ApiError {
-    ApiError {
-        retry: Retry::OtherNode,
-        ..ApiError::unavailable("NODE_SEALED", "this node has no root key; try another node")
-    }
-}
-
 impl Trail {
-    /// Returns the events after a cursor.
-    pub(crate) async fn list(&self, request: &ListAuditEventsRequest) -> ApiResult<ListAuditEventsResponse> {
+    /// Returns the events after a cursor, of one tenant or with `None` of all.
+    pub(crate) async fn list(
+        &self,
+        scope: Option<&TenantId>,
+        request: &ListAuditEventsRequest,
+    ) -> ApiResult<ListAuditEventsResponse> {
         let groups = self.shared.groups().map_err(|_| ApiError::stopping())?;
         let control = groups.control();
         control.read_barrier(BARRIER_TIMEOUT).await?;
@@ -48,7 +47,7 @@ impl Trail {
             cursor => resume(cursor, &genesis)
                 .ok_or_else(|| ApiError::invalid("after", "must be a cursor of this cluster"))?,
         };
-        let (tenant, user) = self.filter(request)?;
+        let mut filter = Filter::new(self, scope, request).await?;
         let (batches, has_more) = control.with_view(|view| {
             let batches = control::audit_batches(view, from, BATCHES_MAX)?;
             let next = batches.last().map_or(from, |(leaf, _)| leaf.saturating_add(1));
@@ -58,19 +57,16 @@ impl Trail {
         let mut cursor = request.after.clone();
         for (leaf, stored) in batches {
             // A node can store anything. Verification then finds its batch missing.
-            let batch = AuditBatch::decode(&stored.events[..]).unwrap_or_default();
+            let mut batch = AuditBatch::decode(&stored.events[..]).unwrap_or_default();
             let cursor_of = |number| format!("{}-{leaf}-{number}", genesis.incarnation.0);
-            for (number, event) in
-                batch
-                    .events
-                    .iter()
-                    .enumerate()
-                    .skip(if leaf == from { skipped } else { 0 })
-            {
-                if tenant.is_none_or(|it| event.tenant == it[..])
-                    && user.is_none_or(|it| event.user == it[..])
-                {
-                    events.push(json::line(&batch, number, &cursor_of(number)));
+            let first = if leaf == from { skipped } else { 0 };
+            for number in first..batch.events.len() {
+                if filter.shows(&mut batch.events[number]) {
+                    let added = Added {
+                        cursor: &cursor_of(number),
+                        user_name: filter.name_of_caller(&batch.events[number]).unwrap_or_default(),
+                    };
+                    events.push(json::line(&batch, number, added));
                 }
             }
             cursor = cursor_of(batch.events.len().saturating_sub(1));
@@ -79,28 +75,10 @@ impl Trail {
             events,
             cursor,
             has_more,
+            all_filters_applied: true,
         })
     }
-
-    fn filter(&self, request: &ListAuditEventsRequest) -> ApiResult<Filter> {
-        if request.user.len() > limits::REFERENCE_BYTES_MAX {
-            return Err(ApiError::invalid("user", "must have at most 128 bytes"));
-        }
-        let user = (!request.user.is_empty()).then(|| self.user(&request.user).ok_or_else(sealed));
-        let tenant = (!request.tenant.is_empty()).then(|| {
-            let name = TenantId::new(&request.tenant)
-                .map_err(|error| ApiError::invalid("tenant", error.to_string()))?;
-            self.shared.keyring.unsealed().map_err(|_| sealed())?;
-            self.tenant(&name)
-                .map(|kid| kid.0)
-                .ok_or_else(|| ApiError::not_found("tenant", "no such tenant"))
-        });
-        Ok((tenant.transpose()?, user.transpose()?))
-    }
 }
-
-/// The tenant's key id and the user's hash that an event must have.
-type Filter = (Option<[u8; 16]>, Option<[u8; 32]>);
 
 #[cfg(test)]
 mod tests {

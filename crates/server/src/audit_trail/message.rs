@@ -1,10 +1,17 @@
-//! Finds the tenant and the object of a privileged call by the names of its messages' fields. It takes only values
-//! that parse as ids or numbers.
+//! Finds the tenant, the object and the person of a privileged call by the names of its messages' fields. An object's id
+//! is only ever a value that parses as an id or a number.
 
-use eunoe_types::TenantId;
-use prost_reflect::{DynamicMessage, Value};
+use eunoe_types::{TenantId, limits};
+use prost::Message as _;
+use prost_reflect::{DynamicMessage, ReflectMessage as _, Value};
+use sha2::{Digest as _, Sha256};
 
-use super::event::ObjectId;
+use super::event::{Object, ObjectId};
+
+/// The kind of object of a call about a data subject.
+pub(super) const PERSON: &str = "person";
+/// The kind of object of a revocation of tokens.
+pub(super) const ACCOUNT: &str = "account";
 
 /// The kinds of object, by the path of a field. The first that is set counts.
 const OBJECTS: [(&str, &[&str]); 17] = [
@@ -30,9 +37,9 @@ const OBJECTS: [(&str, &[&str]); 17] = [
 #[expect(clippy::wildcard_enum_match_arm, reason = "no other kind of value is an id")]
 fn id_at(message: &DynamicMessage, path: &[&str]) -> Option<ObjectId> {
     let (name, rest) = path.split_first()?;
-    let value = message
-        .has_field_by_name(name)
-        .then(|| message.get_field_by_name(name))??;
+    // The control group has the number 0, which counts as not set.
+    let is_set = message.has_field_by_name(name) || *name == "group";
+    let value = is_set.then(|| message.get_field_by_name(name))??;
     let of_bytes = |bytes: &[u8]| {
         bytes
             .try_into()
@@ -51,10 +58,41 @@ fn id_at(message: &DynamicMessage, path: &[&str]) -> Option<ObjectId> {
     }
 }
 
-pub(super) fn object(message: &DynamicMessage) -> Option<(&'static str, ObjectId)> {
+pub(super) fn object(message: &DynamicMessage) -> Option<Object> {
     OBJECTS
         .iter()
         .find_map(|(kind, path)| Some((*kind, id_at(message, path)?)))
+}
+
+/// Returns the object of any request: the one whose id it has, or else its person, its tenant or the cluster.
+/// `has_own_tenant` is whether its credential is for one tenant, which it then need not name.
+pub(super) fn object_of_request(request: &DynamicMessage, has_own_tenant: bool) -> Object {
+    object(request).unwrap_or_else(|| {
+        let has_tenant = request.descriptor().get_field_by_name("tenant").is_some();
+        let kind = match (request.has_field_by_name("subject"), has_tenant) {
+            (true, true) => PERSON,
+            (true, false) => ACCOUNT,
+            (false, true) if has_own_tenant || request.has_field_by_name("tenant") => "tenant",
+            (false, true | false) => "cluster",
+        };
+        (kind, ObjectId::Implied)
+    })
+}
+
+/// Returns the reference of the person whom a request names in its tenant.
+pub(super) fn person(request: &DynamicMessage) -> Option<String> {
+    request.descriptor().get_field_by_name("tenant")?;
+    let subject = request.get_field_by_name("subject")?;
+    let reference = subject.as_str()?;
+    (1..=limits::REFERENCE_BYTES_MAX)
+        .contains(&reference.len())
+        .then(|| reference.to_owned())
+}
+
+/// Returns a hash of a listing's request that is the same for all its pages.
+pub(super) fn hash_without_cursor(mut request: DynamicMessage) -> [u8; 32] {
+    request.clear_field_by_name("after");
+    Sha256::digest(request.encode_to_vec()).into()
 }
 
 /// Whether a response has an erasure that the brake holds.

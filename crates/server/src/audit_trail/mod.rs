@@ -1,15 +1,21 @@
-//! Audit events: which credential made which privileged call, and which calls were refused (ADR 0053).
+//! Audit events: which credential made which privileged call, and which calls were refused (ADRs 0053 and 0071).
 
+mod allowance;
 mod anchor;
 mod counters;
 mod event;
+mod filter;
 mod json;
 mod list;
 mod message;
+mod pseudonyms;
 mod rate;
 mod spool;
 pub(crate) mod trace;
 mod trail;
+mod trust;
+mod values;
 
 pub use event::Audit;
 pub(crate) use trail::Trail;
+pub(crate) use trust::TrustedSources;

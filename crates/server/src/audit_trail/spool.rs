@@ -8,8 +8,9 @@ use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
+use eunoe_core::control::AUDIT_BATCH_BYTES_MAX;
 use eunoe_proto::record::audit_spool_entry::Change;
-use eunoe_proto::record::{AuditEvent, AuditSpoolEntry};
+use eunoe_proto::record::{AuditEvent, AuditSpoolEntry, RecordedTrust};
 use prost::Message as _;
 use sha2::{Digest as _, Sha256};
 
@@ -17,8 +18,11 @@ use crate::data_files::write_durably;
 
 /// The most events that wait for a batch.
 const WAITING_MAX: usize = 16_384;
-/// The most events of a batch. One has less than 400 bytes.
+/// The most events of a batch.
 const BATCH_MAX: usize = 256;
+/// The most bytes of a batch's events, with room for their lengths and the batch's own fields. The largest event lists
+/// the 1,024 tenants of a grant, and has less than 32 KiB.
+const BATCH_BYTES_MAX: usize = AUDIT_BATCH_BYTES_MAX - (4 << 10);
 /// The bytes of entries after which the file is rewritten, even if no batch was anchored.
 const APPENDED_MAX: usize = 4 << 20;
 
@@ -53,6 +57,7 @@ struct State {
     waiting: VecDeque<AuditEvent>,
     /// The salt and the size of the batch that is being anchored. A retry must repeat both.
     batch: Option<(Bytes, usize)>,
+    trust: Option<RecordedTrust>,
     is_stopped: bool,
     /// The entries that the file lacks.
     unwritten: Vec<u8>,
@@ -75,7 +80,18 @@ impl State {
                 self.batch = Some((salt, usize::try_from(call).unwrap_or(0).min(self.waiting.len())));
             }
             Change::Stopped(_) => self.is_stopped = true,
+            Change::Trust(recorded) => self.trust = Some(recorded),
         }
+    }
+
+    /// Returns how many of the waiting events fit into a batch.
+    fn fitting(&self) -> usize {
+        let mut bytes = 0;
+        let fits = |event: &&AuditEvent| {
+            bytes += event.encoded_len();
+            bytes <= BATCH_BYTES_MAX
+        };
+        self.waiting.iter().take(BATCH_MAX).take_while(fits).count()
     }
 
     fn record(&mut self, call: u64, change: Change) {
@@ -93,9 +109,10 @@ impl State {
             .batch
             .clone()
             .map(|(salt, size)| (size as u64, Change::Salt(salt)));
+        let trust = self.trust.clone().map(|recorded| (0, Change::Trust(recorded)));
         let stopped = self.is_stopped.then_some((0, Change::Stopped(true)));
         let mut bytes = Vec::new();
-        for (call, change) in waiting.chain(running).chain(batch).chain(stopped) {
+        for (call, change) in waiting.chain(running).chain(batch).chain(trust).chain(stopped) {
             encode(&mut bytes, call, change);
         }
         bytes
@@ -144,6 +161,10 @@ impl Spool {
         self.state().waiting.len() >= WAITING_MAX
     }
 
+    pub(super) fn recorded_trust(&self) -> Option<RecordedTrust> {
+        self.state().trust.clone()
+    }
+
     pub(super) fn has_waiting(&self) -> bool {
         !self.state().waiting.is_empty()
     }
@@ -152,7 +173,7 @@ impl Spool {
     pub(super) fn batch(&self, salt: [u8; 16]) -> (Bytes, Vec<AuditEvent>) {
         let mut state = self.state();
         if state.batch.is_none() {
-            let size = state.waiting.len().min(BATCH_MAX);
+            let size = state.fitting();
             state.record(size as u64, Change::Salt(salt.to_vec().into()));
         }
         let (salt, size) = state.batch.clone().unwrap_or_default();
@@ -163,9 +184,10 @@ impl Spool {
     pub(super) fn finish_batch(&self) -> bool {
         let mut state = self.state();
         let (_, size) = state.batch.take().unwrap_or_default();
+        let was_full = size == state.fitting();
         state.waiting.drain(..size);
         state.has_anchored = true;
-        size == BATCH_MAX && !state.waiting.is_empty()
+        was_full && !state.waiting.is_empty()
     }
 
     /// Makes everything so far durable. Concurrent callers share a write.

@@ -76,3 +76,31 @@ fn a_failed_write_loses_nothing_and_counted_calls_do_not_grow_the_file() {
     }
     assert_eq!(actions(&Spool::open(spool.path).0), ["first"]);
 }
+
+#[test]
+fn large_events_are_split_into_batches_that_the_control_group_takes() {
+    let dir = tempfile::tempdir().unwrap();
+    let (spool, _) = Spool::open(dir.path().join("spool"));
+    for _ in 0..10 {
+        spool.record(0, Change::Ended(event(&"x".repeat(30_000))));
+    }
+    for (size, has_more) in [(4, true), (4, true), (2, false)] {
+        assert_eq!(spool.batch([1; 16]).1.len(), size);
+        assert_eq!(spool.finish_batch(), has_more);
+    }
+}
+
+#[test]
+fn the_recorded_trust_outlasts_a_rewrite_and_a_restart() {
+    let dir = tempfile::tempdir().unwrap();
+    let (spool, _) = Spool::open(dir.path().join("spool"));
+    let recorded = RecordedTrust {
+        sha256: vec![1].into(),
+        time_ms: 2,
+    };
+    spool.record(0, Change::Trust(recorded));
+    spool.record(0, Change::Stopped(true));
+    spool.sync().unwrap();
+    let (spool, has_lost) = Spool::open(dir.path().join("spool"));
+    assert!(!has_lost && spool.recorded_trust().is_some_and(|it| it.time_ms == 2));
+}

@@ -4,17 +4,19 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_proto::record::AuditOutcome;
+use eunoe_crypto::EventKey;
+use eunoe_proto::record::{AuditOutcome, AuditValue};
 use eunoe_types::{ErrorCode, Kid, Retry, Role, TenantId, TimeMs};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use prost_reflect::{DynamicMessage, MethodDescriptor};
-use sha2::{Digest as _, Sha256};
 
-use super::event::{Audit, Credential, Ending, Event, ObjectId, ending};
-use super::{Trail, message};
+use super::event::{Audit, Credential, Details, Ending, Event, Object, ObjectId, Recording, ending};
+use super::pseudonyms::{TokenHash, tag, token_hash};
+use super::trail::Call;
+use super::{Trail, message, values};
 use crate::descriptors;
-use crate::tls::{ClientIdentity, TenantScope};
+use crate::tls::ClientIdentity;
 
 tokio::task_local! {
     static CURRENT: Option<Arc<Trace>>;
@@ -24,6 +26,8 @@ tokio::task_local! {
 const STREAMING: &str = "CANCELLED";
 /// The reason of a call that has succeeded, but whose erasure the brake holds.
 const BRAKED: &str = "BRAKED";
+/// The most people that an event names.
+const PEOPLE_MAX: usize = 64;
 
 /// What is known of a call so far.
 #[derive(Default)]
@@ -31,17 +35,25 @@ struct Found {
     tenant: Option<TenantId>,
     /// The tenant's key id before the call, which may erase it.
     kid: Option<Kid>,
-    object: Option<(&'static str, ObjectId)>,
-    /// The call's number in the spool, and its start.
-    started: Option<(u64, TimeMs)>,
+    object: Option<Object>,
+    /// The reference that the request names, until this node finds its key. The call may create it.
+    untagged: Option<String>,
+    details: Details,
+    /// Values that count only if the call succeeds.
+    unvalidated: Vec<AuditValue>,
+    /// The hash of a read's filters.
+    filters: [u8; 32],
+    has_removed: bool,
+    /// Set once the request is decoded.
+    call: Option<Call>,
     ending: Ending,
 }
 
-/// A call that has an event of its own.
+/// A call that can have an event of its own.
 struct Privileged {
     method: MethodDescriptor,
     credential: Credential,
-    is_urgent: bool,
+    recording: Recording,
 }
 
 /// A call that has passed the gate. A privileged one gets its event when this is dropped.
@@ -49,38 +61,15 @@ pub(crate) struct Trace {
     trail: Arc<Trail>,
     action: &'static str,
     caller: Arc<ClientIdentity>,
+    /// That of an agent, who may have no other pseudonym.
+    token: Option<TokenHash>,
     privileged: Option<Box<Privileged>>,
     found: Mutex<Found>,
 }
 
 impl Trail {
-    fn credential(&self, caller: &ClientIdentity, token: Option<&str>) -> Credential {
-        let presented = Credential {
-            role: Some(caller.role),
-            key: caller.key,
-            ..Credential::default()
-        };
-        if caller.role == Role::Subject {
-            // A certificate with a visitor's token is the platform's or the console's.
-            return presented;
-        }
-        let subject = caller.subject.as_deref().filter(|_| caller.by_token);
-        let user = subject.and_then(|subject| self.user(subject));
-        let token = token.filter(|_| caller.by_token && user.is_none());
-        let token = token.map(|token| Sha256::digest(token).into());
-        Credential {
-            user,
-            token,
-            ..presented
-        }
-        .declaring(caller.country)
-    }
-
     fn own_tenant(&self, caller: &ClientIdentity) -> Option<Kid> {
-        match &caller.tenant {
-            TenantScope::Name(name) => self.tenant(name),
-            TenantScope::Any => None,
-        }
+        caller.tenant.name().and_then(|name| self.tenant(name))
     }
 
     /// Counts an error of the gate, if it is a refusal. `caller` is what has been authenticated.
@@ -97,7 +86,7 @@ impl Trail {
                 action: caller.map_or("Authenticate", |_| action),
                 ending,
                 credential: caller
-                    .map(|(it, token)| self.credential(it, token))
+                    .map(|(it, token)| self.credential(it, token.map(token_hash)))
                     .unwrap_or_default(),
                 tenant: caller.and_then(|(it, _)| self.own_tenant(it)),
                 object: None,
@@ -105,7 +94,7 @@ impl Trail {
         }
     }
 
-    /// Starts to follow a call of the method with this path. Unless it is privileged, this does no further work.
+    /// Starts to follow a call of the method with this path. Unless it is privileged, this looks up no key.
     pub(crate) fn trace(
         self: &Arc<Self>,
         path: &str,
@@ -114,19 +103,18 @@ impl Trail {
         caller: &Arc<ClientIdentity>,
         token: Option<&str>,
     ) -> Arc<Trace> {
-        let method = audit
-            .records(caller.role)
-            .then(|| descriptors::method(path))
-            .flatten();
-        let privileged = method.map(|method| Privileged {
-            method,
-            credential: self.credential(caller, token),
-            is_urgent: audit == Audit::Urgent,
+        let privileged = audit.recording(caller.role).and_then(|recording| {
+            Some(Privileged {
+                method: descriptors::method(path)?,
+                credential: self.credential(caller, token.map(token_hash)),
+                recording,
+            })
         });
         Arc::new(Trace {
             trail: Arc::clone(self),
             action,
             caller: Arc::clone(caller),
+            token: token.filter(|_| caller.role == Role::Agent).map(token_hash),
             privileged: privileged.map(Box::new),
             found: Mutex::default(),
         })
@@ -139,18 +127,55 @@ impl Trace {
     }
 
     fn event(&self, found: &Found) -> Event {
-        let credential = self.privileged.as_ref().map(|it| it.credential);
+        let credential = self.privileged.as_ref().map(|it| it.credential.clone());
         let named = found
             .tenant
             .as_ref()
             .map(|name| found.kid.or_else(|| self.trail.tenant(name)));
+        // A visitor's case or erasure would still identify them after their tag has ended.
+        let object = match self.caller.role {
+            Role::Subject => found.call.map(|_| (message::PERSON, ObjectId::Implied)),
+            Role::Platform | Role::Agent | Role::Dpo | Role::Auditor | Role::Operator | Role::Recipient => {
+                found.object.clone()
+            }
+        };
         Event {
             action: self.action,
             ending: found.ending,
-            credential: credential.unwrap_or_else(|| self.trail.credential(&self.caller, None)),
+            credential: credential.unwrap_or_else(|| self.trail.credential(&self.caller, self.token)),
             tenant: named.unwrap_or_else(|| self.trail.own_tenant(&self.caller)),
-            object: found.object.filter(|_| self.caller.role != Role::Subject),
+            object,
         }
+    }
+
+    /// Tags the person whom the request names, if this node now has their key.
+    fn tag_person(&self, found: &mut Found) {
+        let tenant = found.tenant.as_ref().or(self.caller.tenant.name());
+        let tenant = tenant.filter(|name| self.caller.tenant.includes(name));
+        let Some((tenant, subject)) = tenant.zip(found.untagged.as_deref()) else {
+            return;
+        };
+        if let Ok(Some(key)) = self.trail.people.event_key(tenant, subject) {
+            found.details.people.extend(tag(&key));
+            found.untagged = None;
+        }
+    }
+
+    fn read_request(&self, request: &DynamicMessage, found: &mut Found) {
+        found.tenant = message::tenant(request);
+        found.kid = found.tenant.as_ref().and_then(|name| self.trail.tenant(name));
+        found.object = Some(message::object_of_request(
+            request,
+            self.caller.tenant.name().is_some(),
+        ));
+        found.untagged = match self.caller.role == Role::Subject {
+            true => self.caller.subject.clone(),
+            false => message::person(request),
+        };
+        found.details.values = values::of_request(request);
+        found.unvalidated = values::public_texts(request);
+        // Before the call, which may erase them.
+        self.tag_person(found);
     }
 
     /// Records that the response has reached its end.
@@ -166,13 +191,33 @@ impl Trace {
 
 impl Drop for Trace {
     fn drop(&mut self) {
-        if self.privileged.is_none() {
+        let Some(privileged) = &self.privileged else {
+            return;
+        };
+        let mut found = std::mem::take(&mut *self.found());
+        let outcome = found.ending.0;
+        let has_succeeded = outcome == AuditOutcome::Success;
+        let is_routine = match privileged.recording {
+            _ if outcome == AuditOutcome::Denied => false,
+            Recording::Before | Recording::BeforeIfPossible | Recording::After => false,
+            Recording::AfterRemoval => {
+                outcome == AuditOutcome::Failure || (has_succeeded && !found.has_removed)
+            }
+            Recording::AfterNewRead => {
+                !has_succeeded || !self.trail.is_new_read(&privileged.credential, found.filters)
+            }
+        };
+        if is_routine {
             return;
         }
-        let found = self.found();
-        match found.started {
-            Some((call, started)) => self.trail.end(call, self.event(&found), started),
-            None => self.trail.count(self.event(&found)),
+        self.tag_person(&mut found);
+        let event = self.event(&found);
+        if has_succeeded {
+            found.details.values.append(&mut found.unvalidated);
+        }
+        match found.call {
+            Some(call) => self.trail.end(call, event, found.details),
+            None => self.trail.count(event),
         }
     }
 }
@@ -198,6 +243,32 @@ pub(crate) fn note_tenant(tenant: &TenantId) {
     }
 }
 
+/// Notes whose tokens are revoked: the people who are stored under the name, or else the staff account with this
+/// pseudonym. A pseudonym of the name would outlast those people's erasure.
+pub(crate) fn note_account(people: &[EventKey], pseudonym: [u8; 32]) {
+    let Some(trace) = current() else { return };
+    let mut found = trace.found();
+    found.details.people = people.iter().take(PEOPLE_MAX).filter_map(tag).collect();
+    let id = match people.is_empty() {
+        true => ObjectId::Hash(pseudonym),
+        false => ObjectId::Implied,
+    };
+    found.object = Some((message::ACCOUNT, id));
+}
+
+/// Notes the backup sets that a call has written. Its stream of responses does not pass the trace.
+pub(crate) fn note_backup_sets(names: &[String]) {
+    let Some((trace, first)) = current().zip(names.first()) else {
+        return;
+    };
+    let mut found = trace.found();
+    found.object = Some(("backup_set", ObjectId::Name(first.clone())));
+    found
+        .details
+        .values
+        .push(values::value("result.sets", names.join(" ")));
+}
+
 /// Notes an error of the current call, or of an item in it.
 pub(crate) fn note_error(error: &ApiError) {
     let Some(trace) = current() else { return };
@@ -217,23 +288,31 @@ pub(crate) fn note_error(error: &ApiError) {
     }
 }
 
-/// Writes the event of a privileged call before it runs. Visitors can call without limit, so theirs are only counted.
+/// Notes the request of a privileged call. If its event is written before it runs, returns the wait for that.
 pub(crate) fn note_request(encode: impl FnOnce() -> Vec<u8>) -> Option<BoxFuture<'static, ApiResult<()>>> {
     let trace = current()?;
-    let call = trace.privileged.as_ref()?;
+    let privileged = trace.privileged.as_ref()?;
+    let recording = privileged.recording;
     let mut found = trace.found();
     let trail = Arc::clone(&trace.trail);
-    let is_urgent = call.is_urgent;
-    if let Ok(request) = DynamicMessage::decode(call.method.input(), &encode()[..]) {
-        found.tenant = message::tenant(&request);
-        found.object = message::object(&request);
-        found.kid = found.tenant.as_ref().and_then(|name| trail.tenant(name));
+    if let Ok(request) = DynamicMessage::decode(privileged.method.input(), &encode()[..]) {
+        trace.read_request(&request, &mut found);
+        if recording == Recording::AfterNewRead {
+            found.filters = message::hash_without_cursor(request);
+        }
     }
-    if trace.caller.role == Role::Subject {
-        return None;
-    }
-    let now = trail.now();
-    found.started = Some((trail.start(trace.event(&found), now), now));
+    let call = trail.new_call(recording, trace.caller.role);
+    found.call = Some(call);
+    let runs_anyway = match recording {
+        Recording::Before => false,
+        Recording::BeforeIfPossible => true,
+        Recording::After | Recording::AfterRemoval | Recording::AfterNewRead => return None,
+    };
+    let event = trace.event(&found);
+    trail.start(
+        call,
+        event.stored_with(found.details.clone(), call.started, TimeMs(0)),
+    );
     let unavailable = || ApiError {
         retry: Retry::OtherNode,
         ..ApiError::unavailable(
@@ -243,7 +322,7 @@ pub(crate) fn note_request(encode: impl FnOnce() -> Vec<u8>) -> Option<BoxFuture
     };
     Some(
         async move {
-            (trail.sync().await || is_urgent)
+            (trail.sync().await || runs_anyway)
                 .then_some(())
                 .ok_or_else(unavailable)
         }
@@ -256,12 +335,22 @@ pub(crate) fn note_response(encode: impl FnOnce() -> Option<Vec<u8>>) {
     let Some(trace) = current() else { return };
     let Some(call) = &trace.privileged else { return };
     let mut found = trace.found();
+    // The handler has passed a barrier, so a node that lagged now has the person.
+    trace.tag_person(&mut found);
     let Some(encoded) = encode() else {
         found.ending = (AuditOutcome::Unspecified, STREAMING);
         return;
     };
-    let response = DynamicMessage::decode(call.method.output(), &encoded[..]).ok();
-    found.object = response.as_ref().and_then(message::object).or(found.object);
-    let is_braked = response.as_ref().is_some_and(message::is_braked);
-    found.ending = (AuditOutcome::Success, if is_braked { BRAKED } else { "" });
+    found.ending = (AuditOutcome::Success, "");
+    let Ok(response) = DynamicMessage::decode(call.method.output(), &encoded[..]) else {
+        return;
+    };
+    if let Some(object) = message::object(&response) {
+        found.object = Some(object);
+    }
+    found.details.values.extend(values::of_response(&response));
+    found.has_removed = values::has_removed(&response);
+    if message::is_braked(&response) {
+        found.ending.1 = BRAKED;
+    }
 }

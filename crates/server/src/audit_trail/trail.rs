@@ -2,34 +2,41 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
+use eunoe_chat::gate::PolicyGate;
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::data_dir::AUDIT_SPOOL_FILE;
 use eunoe_cluster::env;
 use eunoe_cluster::node_error::NodeError;
-use eunoe_proto::record::AuditOutcome;
 use eunoe_proto::record::audit_spool_entry::Change;
+use eunoe_proto::record::{AuditEvent, AuditOutcome};
 use eunoe_types::{Kid, Role, TenantId, TimeMs};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use super::allowance::Allowance;
 use super::counters::Counters;
-use super::event::Event;
-use super::rate::Rate;
+use super::event::{Credential, Details, Event, Recording};
 use super::spool::Spool;
 use crate::telemetry::is_due;
 
-const PLATFORM_BURST: u32 = 100_000;
-const PLATFORM_PERIOD: Duration = Duration::from_secs(10);
+/// A privileged call whose request has been decoded.
+#[derive(Clone, Copy)]
+pub(super) struct Call {
+    /// Its number in the spool.
+    number: u64,
+    pub(super) started: TimeMs,
+    recording: Recording,
+    role: Role,
+}
 
 /// Takes the events of one node.
 pub(crate) struct Trail {
     pub(super) shared: Arc<NodeContext>,
+    pub(super) people: Arc<PolicyGate>,
     pub(super) spool: Arc<Spool>,
     counters: Mutex<Counters>,
-    /// Limits the events of platforms, which one tenant could otherwise use to grow the control group.
-    of_platforms: Mutex<Rate>,
+    allowance: Mutex<Allowance>,
     calls: AtomicU64,
     /// Notified of new events.
     pub(super) wake: Notify,
@@ -39,29 +46,31 @@ pub(crate) struct Trail {
 
 impl Trail {
     /// Opens the node's spool.
-    pub(crate) async fn open(shared: &Arc<NodeContext>) -> Result<Arc<Self>, NodeError> {
+    pub(crate) async fn open(
+        shared: &Arc<NodeContext>,
+        people: Arc<PolicyGate>,
+    ) -> Result<Arc<Self>, NodeError> {
         let path = shared.config.data_dir.join(AUDIT_SPOOL_FILE);
         let (spool, has_lost) = shared.blocking(move || Spool::open(path)).await?;
         let trail = Self {
             shared: Arc::clone(shared),
+            people,
             spool: Arc::new(spool),
             counters: Mutex::new(Counters::new(Instant::now())),
-            of_platforms: Mutex::new(Rate::new(PLATFORM_BURST, PLATFORM_PERIOD, Instant::now())),
+            allowance: Mutex::new(Allowance::new(Instant::now())),
             calls: AtomicU64::new(1),
             wake: Notify::new(),
             turn: tokio::sync::Mutex::new(()),
         };
         if has_lost {
-            let ending = (AuditOutcome::Unspecified, "unclean_stop");
-            trail.end(
-                0,
-                Event {
-                    action: "Gap",
-                    ending,
-                    ..Event::default()
-                },
-                trail.now(),
-            );
+            let gap = Event {
+                action: "Gap",
+                ending: (AuditOutcome::Unspecified, "unclean_stop"),
+                ..Event::default()
+            };
+            let now = trail.now();
+            trail.spool.record(0, Change::Ended(gap.stored(now, now, 1)));
+            trail.wake.notify_one();
         }
         // From now on the file shows a crash.
         trail.sync().await;
@@ -80,19 +89,16 @@ impl Trail {
 
     /// Returns a tenant's key id, if it has one and this node can look it up.
     pub(super) fn tenant(&self, name: &TenantId) -> Option<Kid> {
-        let keys = self.shared.keyring.unsealed().ok()?;
-        let groups = self.shared.groups().ok()?;
-        let tenant = groups
-            .control()
-            .with_view(|view| keys.tenant(view, name))
-            .ok()?
-            .ok()??;
-        Some(tenant.key().kid())
+        self.people.tenant_kid(name).ok()?
     }
 
-    /// Returns the keyed hash of a token's subject, if this node has the root key.
-    pub(super) fn user(&self, subject: &str) -> Option<[u8; 32]> {
-        Some(self.shared.keyring.unsealed().ok()?.token_subject(subject))
+    fn allowance(&self) -> MutexGuard<'_, Allowance> {
+        self.allowance.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Notes a read of events, and returns whether it needs an event of its own.
+    pub(super) fn is_new_read(&self, reader: &Credential, filters: [u8; 32]) -> bool {
+        self.allowance().is_new_read(reader, filters, Instant::now())
     }
 
     pub(super) fn count(&self, event: Event) {
@@ -112,28 +118,35 @@ impl Trail {
         });
     }
 
-    /// Records that a call is about to run, and returns its number.
-    pub(super) fn start(&self, event: Event, now: TimeMs) -> u64 {
-        let call = self.calls.fetch_add(1, Ordering::Relaxed);
-        self.spool
-            .record(call, Change::Started(event.stored(now, TimeMs(0), 1)));
-        call
+    pub(super) fn new_call(&self, recording: Recording, role: Role) -> Call {
+        Call {
+            number: self.calls.fetch_add(1, Ordering::Relaxed),
+            started: self.now(),
+            recording,
+            role,
+        }
+    }
+
+    /// Records that a call is about to run.
+    pub(super) fn start(&self, call: Call, event: AuditEvent) {
+        self.spool.record(call.number, Change::Started(event));
     }
 
     /// Records how a call has ended. It is only counted if it had no effect, or if there are too many events.
-    pub(super) fn end(&self, call: u64, event: Event, started: TimeMs) {
+    pub(super) fn end(&self, call: Call, event: Event, details: Details) {
         let has_no_effect = matches!(event.ending.0, AuditOutcome::Denied | AuditOutcome::Failure);
-        let is_too_fast = || {
-            let mut rate = self.of_platforms.lock().unwrap_or_else(PoisonError::into_inner);
-            event.credential.role == Some(Role::Platform) && !rate.allows(1, Instant::now())
-        };
-        if has_no_effect || self.spool.is_full() || is_too_fast() {
+        let is_too_fast = || !self.allowance().allows(call.recording, call.role, Instant::now());
+        let change = if has_no_effect || self.spool.is_full() || is_too_fast() {
             self.count(event);
-            self.spool.record(call, Change::Counted(true));
+            match call.recording {
+                Recording::Before | Recording::BeforeIfPossible => Change::Counted(true),
+                // The spool does not have the call, so a flood of these writes nothing.
+                Recording::After | Recording::AfterRemoval | Recording::AfterNewRead => return,
+            }
         } else {
-            self.spool
-                .record(call, Change::Ended(event.stored(started, self.now(), 1)));
-        }
+            Change::Ended(event.stored_with(details, call.started, self.now()))
+        };
+        self.spool.record(call.number, change);
         self.wake.notify_one();
     }
 

@@ -8,7 +8,7 @@ use eunoe_cluster::health::Faults;
 use eunoe_evidence::{Logged, LoggedStatement};
 use eunoe_proto::audit as proto;
 use eunoe_proto::audit::audit_service_server::AuditService;
-use eunoe_types::ErrorCode;
+use eunoe_types::{ErrorCode, Role};
 
 use super::service::service;
 use crate::audit_trail::Trail;
@@ -33,11 +33,13 @@ impl Audits {
         caller: ClientIdentity,
         request: proto::ListAuditEventsRequest,
     ) -> ApiResult<proto::ListAuditEventsResponse> {
-        if caller.tenant != TenantScope::Any {
-            let message = "audit events mix all tenants, so this call needs a credential for all of them";
-            return Err(ApiError::new(ErrorCode::PermissionDenied, "TENANT", message));
-        }
-        self.trail.list(&request).await
+        // The operators' acts belong to no tenant, and a DPO is a tenant's.
+        let reads_all = caller.role == Role::Auditor && caller.tenant == TenantScope::Any;
+        let scope = match reads_all && request.tenant.is_empty() {
+            true => None,
+            false => Some(super::auth::tenant(&caller, &request.tenant)?),
+        };
+        self.trail.list(scope.as_ref(), &request).await
     }
 
     /// The call's event is its effect.

@@ -3,7 +3,7 @@
 use eunoe_types::Role;
 
 use self::Returns::{Other, Personal};
-use crate::audit_trail::Audit::{self, Always, ByDpo, Refusals, Urgent};
+use crate::audit_trail::Audit::{self, Always, ByDpo, ByEffect, Reads, Refusals, Urgent};
 
 /// All authenticated callers.
 const ALL: &[Role] = &Role::ALL;
@@ -48,8 +48,8 @@ const OBSERVERS: &[Role] = &[Role::Operator, Role::Platform];
 
 /// Roles that audit the cluster. The transparency log names no person.
 const AUDITORS: &[Role] = &[Role::Auditor, Role::Dpo, Role::Operator];
-/// Roles that read who did what in all tenants. Those whom it is about do not.
-const EVENT_READERS: &[Role] = &[Role::Auditor];
+/// Roles that read who did what in their tenants.
+const EVENT_READERS: &[Role] = &[Role::Auditor, Role::Dpo];
 
 /// What a method returns.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -145,7 +145,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("RecordNoticeShown", SELF_SERVICE, Refusals, Other),
             ("RecordConsent", SELF_SERVICE, Refusals, Other),
             ("StartConversation", SELF_SERVICE, Refusals, Other),
-            ("WithdrawConsent", ERASERS, ByDpo, Other),
+            ("WithdrawConsent", ERASERS, ByEffect, Other),
             ("ListConsents", ERASERS, ByDpo, Personal),
         ],
     ),
@@ -158,8 +158,8 @@ const METHODS: &[(&str, &[Row])] = &[
             ("RectifyMessage", WRITERS, Refusals, Other),
             ("RestrictSubject", ERASERS, ByDpo, Other),
             ("LiftRestriction", CASE_WORKERS, Always, Other),
-            ("ObjectToPurpose", ERASERS, ByDpo, Other),
-            ("CompletePurpose", CASE_WORKERS, ByDpo, Other),
+            ("ObjectToPurpose", ERASERS, ByEffect, Other),
+            ("CompletePurpose", CASE_WORKERS, ByEffect, Other),
             ("RecordDecision", WRITERS, Refusals, Other),
             ("RequestReview", ERASERS, ByDpo, Other),
             ("SetAttributes", WRITERS, Refusals, Other),
@@ -243,7 +243,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("GetPolicy", AUDITORS, Refusals, Other),
             ("GetResidencyReport", AUDITORS, Refusals, Other),
             ("ReplaceLogKey", OPERATORS, Always, Other),
-            ("ListAuditEvents", EVENT_READERS, Refusals, Other),
+            ("ListAuditEvents", EVENT_READERS, Reads, Other),
             ("AnnounceExport", WRITERS, Always, Other),
         ],
     ),
@@ -413,6 +413,21 @@ mod tests {
                 assert!(is_read(name) || audit.records(role), "{name}");
             }
         }
+    }
+
+    #[test]
+    fn every_call_that_can_remove_a_purposes_data_has_an_event_for_every_role() {
+        let mut count = 0;
+        for (service, rows) in METHODS {
+            for (name, roles, audit, _) in *rows {
+                let method = crate::descriptors::method(&format!("/{service}/{name}"));
+                if method.is_some_and(|it| it.output().get_field_by_name("cleanup").is_some()) {
+                    assert!(roles.iter().all(|role| audit.records(*role)), "{name}");
+                    count += 1;
+                }
+            }
+        }
+        assert!(count >= 3, "{count}");
     }
 
     #[test]

@@ -31,6 +31,8 @@ pub enum TokenError {
     NotGranted,
     /// Its issuer is not trusted for its subject.
     SubjectPrefix,
+    /// Its issuer may not name its agent.
+    AgentPrefix,
     /// The token is for another audience.
     Audience,
     /// A registered claim is missing or has the wrong type.
@@ -105,6 +107,10 @@ impl From<TokenError> for ApiError {
             TokenError::SubjectPrefix => (
                 "TOKEN_ISSUER",
                 "the token's subject does not start with its issuer's `subject_prefix`",
+            ),
+            TokenError::AgentPrefix => (
+                "TOKEN_ISSUER",
+                "the token's `eunoe_agent` does not start with its issuer's `agent_prefix`",
             ),
             TokenError::Audience => (
                 "TOKEN_AUDIENCE",

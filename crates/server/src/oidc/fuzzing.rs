@@ -24,11 +24,15 @@ pub(crate) const READERS: &[Reader] = &[
     ("claims", |json| {
         let claims = serde_json::from_slice(json);
         claims.is_ok_and(|claims| {
-            issuer().identity(&claims).is_ok_and(|caller| {
+            super::identity::of_claims(&issuer().inner.config, &claims).is_ok_and(|caller| {
                 let all_tenants = caller.tenant == TenantScope::Any;
                 assert!(
-                    !all_tenants || caller.role == eunoe_types::Role::Operator,
-                    "a non-operator token covers all tenants"
+                    !all_tenants
+                        || matches!(
+                            caller.role,
+                            eunoe_types::Role::Operator | eunoe_types::Role::Auditor
+                        ),
+                    "a token that can read content covers all tenants"
                 );
                 true
             })
@@ -53,6 +57,7 @@ fn issuer() -> Issuer {
         grant: eunoe_types::Grant::all(),
         default_tenant: None,
         subject_prefix: String::new(),
+        agent_prefix: None,
         is_in_oidc_table: true,
     };
     let keys = keys::parse(KEYS.as_bytes()).unwrap_or_default();

@@ -1,6 +1,6 @@
 //! The issuer's public keys.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use base64::Engine as _;
@@ -9,6 +9,7 @@ use eunoe_http::FetchError;
 use jsonwebtoken::{Algorithm, DecodingKey};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
 
 use crate::reload::Unreadable;
 
@@ -80,6 +81,7 @@ pub(super) struct KeySet {
     /// For each id, a key for each algorithm that it may be used with.
     pub(super) by_id: BTreeMap<String, Vec<(Algorithm, DecodingKey)>>,
     pub(super) skipped: Vec<SkippedKey>,
+    pub(super) thumbprints: BTreeSet<[u8; 32]>,
 }
 
 #[derive(Deserialize)]
@@ -103,6 +105,7 @@ pub(super) fn parse(json: &[u8]) -> Result<KeySet, KeySetError> {
                     return Err(KeySetError::SameId);
                 }
                 known.extend(algorithms.into_iter().map(|algorithm| (algorithm, key.clone())));
+                set.thumbprints.insert(thumbprint(jwk));
             }
             Err(problem) => set.skipped.push(SkippedKey { number, problem }),
         }
@@ -111,6 +114,13 @@ pub(super) fn parse(json: &[u8]) -> Result<KeySet, KeySetError> {
         Some(first) if set.by_id.is_empty() => Err(KeySetError::NoKey(*first)),
         Some(_) | None => Ok(set),
     }
+}
+
+/// Returns a key's SHA-256 thumbprint (RFC 7638), which its id and its other labels do not change.
+fn thumbprint(jwk: &Value) -> [u8; 32] {
+    let names = ["crv", "e", "kty", "n", "x", "y"].into_iter();
+    let members = BTreeMap::from_iter(names.filter_map(|name| Some((name, jwk.get(name)?))));
+    Sha256::digest(json!(members).to_string()).into()
 }
 
 /// Converts a supported signing key. The algorithm is derived from the key, never from the token alone, so

@@ -7,22 +7,20 @@ mod claims;
 mod error;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
+mod identity;
 mod issuers;
 mod keys;
 mod source;
 
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use eunoe_cluster::config::Oidc;
-use eunoe_core::placement::Country;
-use eunoe_types::{Role, TenantId};
 use jsonwebtoken::{Validation, decode, decode_header};
-use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 
 use crate::reload::ReloadOutcome;
-use crate::tls::{ClientIdentity, TenantScope};
+use crate::tls::ClientIdentity;
 use keys::KeySet;
 use source::{KeyFile, Source};
 
@@ -30,8 +28,6 @@ pub use error::TokenError;
 pub use issuers::Issuers;
 pub use keys::{KeySetError, SkippedKey};
 
-/// The claim with which a back end routes a visitor's new conversations to an agent.
-const AGENT_CLAIM: &str = "eunoe_agent";
 /// How long keys remain trusted after their file was last seen valid. A missing or torn file is a platform
 /// fault, and operators need time to see the alarm and repair it before all callers are locked out. But if
 /// the file was deleted because a key was stolen, trust must still end. To end it immediately, write an empty
@@ -63,6 +59,8 @@ pub struct Issuer {
 
 struct Inner {
     config: Oidc,
+    /// Its `iss`, which every identity shares.
+    name: Arc<str>,
     source: Source,
     trusted: RwLock<TrustedKeys>,
     /// The state of the file at the last reload, so that an invalid file is reported only once.
@@ -123,6 +121,7 @@ impl Issuer {
             last_valid: now,
         };
         let inner = Inner {
+            name: config.issuer.as_str().into(),
             config,
             source: Source::default(),
             trusted: RwLock::new(trusted),
@@ -217,7 +216,11 @@ impl Issuer {
         validation.set_required_spec_claims(&["exp", "iss", "aud"]);
         validation.set_issuer(&[&config.issuer]);
         validation.set_audience(&[&config.audience]);
-        self.identity(&decode(token, key, &validation)?.claims)
+        let claims = decode(token, key, &validation)?.claims;
+        Ok(ClientIdentity {
+            issuer: Some(Arc::clone(&self.inner.name)),
+            ..identity::of_claims(config, &claims)?
+        })
     }
 
     /// The currently trusted keys. Their age is checked here too, because a hung disk would stop `reload`
@@ -231,57 +234,14 @@ impl Issuer {
         }
     }
 
-    fn identity(&self, claims: &Map<String, Value>) -> Result<ClientIdentity, TokenError> {
-        let config = &self.inner.config;
-        let claim = |name: &str| claims::find(claims, name);
-        let role = claim(&config.role_claim).and_then(claims::role);
-        let role = role.ok_or(TokenError::Role)?;
-        let tenant = match claim(&config.tenant_claim) {
-            None => config.default_tenant.as_ref().map(ToString::to_string),
-            Some(claim) => claims::text(claim),
-        };
-        let tenant = match (tenant.ok_or(TokenError::Tenant)?.as_str(), role) {
-            // Operators run the cluster for all tenants. No other role's token may cover all tenants.
-            ("*", Role::Operator) => TenantScope::Any,
-            (name, _) => TenantScope::Name(TenantId::new(name).map_err(|_| TokenError::Tenant)?),
-        };
-        let granted = ClientIdentity::new(tenant, role);
-        if !granted.is_within(&config.grant) {
-            return Err(TokenError::NotGranted);
-        }
-        let subject = claims::subject(claim(&config.subject_claim), role)?;
-        match &subject {
-            None if !config.is_in_oidc_table => return Err(TokenError::Subject),
-            Some(subject) if !subject.starts_with(&config.subject_prefix) => {
-                return Err(TokenError::SubjectPrefix);
-            }
-            Some(_) | None => {}
-        }
-        let expires = claims.get("exp").and_then(Value::as_f64);
-        let seconds = expires.ok_or(TokenError::Claims)? + config.leeway_seconds as f64;
-        // An expiry beyond the clock's range is treated as no expiry.
-        let until = Duration::try_from_secs_f64(seconds)
-            .ok()
-            .and_then(|after| UNIX_EPOCH.checked_add(after));
-        let latest = SystemTime::now() + Duration::from_secs(config.leeway_seconds);
-        let country = config.country_claim.as_ref();
-        let country = match country.and_then(|name| claim(name)) {
-            None => None,
-            Some(code) => {
-                let code = code.as_str().map(str::to_ascii_lowercase);
-                let code = code.and_then(|code| Country::from_lower_case(&code));
-                Some(code.ok_or(TokenError::Country)?)
-            }
-        };
-        Ok(ClientIdentity {
-            by_token: true,
-            subject,
-            country,
-            until,
-            issued: claims.get("iat").and_then(|claim| claims::issued(claim, latest)),
-            agent: claims::agent(claims.get(AGENT_CLAIM))?,
-            ..granted
-        })
+    /// Whether its keys come from its address, and not from a file.
+    pub(crate) fn fetches_keys(&self) -> bool {
+        self.inner.config.jwks_url.is_some()
+    }
+
+    /// Returns the thumbprints of the currently trusted keys, in ascending order.
+    pub(crate) fn thumbprints(&self) -> Vec<[u8; 32]> {
+        self.keys(Instant::now()).thumbprints.iter().copied().collect()
     }
 }
 

@@ -6,10 +6,18 @@ use eunoe_chat::gate::PolicyGate;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::identity::revocations::Revocations;
 use eunoe_keyring::Keyring;
-use eunoe_types::{ErrorCode, Outcome, Retry};
+use eunoe_types::{ErrorCode, Outcome, Retry, TenantId};
 use futures::future::BoxFuture;
 
 use crate::tls::{ClientIdentity, TenantScope};
+
+/// Returns the name under which tokens are revoked in one tenant, or with `None` in all.
+pub(crate) fn scoped_name(scope: Option<&TenantId>, name: &str) -> String {
+    match scope {
+        Some(tenant) => format!("\0tenant {tenant}\0{name}"),
+        None => name.to_owned(),
+    }
+}
 
 /// Checks callers against a node's revocations. The default refuses no caller.
 #[derive(Clone, Default)]
@@ -90,7 +98,8 @@ impl RevokedCallers {
             .iter()
             .map(String::as_str)
             .chain([subject])
-            .map(|name| keys.token_subject(name));
+            .flat_map(|name| [None, caller.tenant.name()].map(|scope| scoped_name(scope, name)))
+            .map(|name| keys.token_subject(&name));
         Ok(self
             .revocations
             .read(|it| hashes.any(|hash| it.has_token(&hash, caller.issued))))

@@ -4,4 +4,5 @@ mod callers;
 pub(crate) mod file;
 
 pub use callers::RevokedCallers;
+pub(crate) use callers::scoped_name;
 pub use file::{RevokedFile, RevokedFileError};

@@ -146,6 +146,7 @@ fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<S
     let identity = config.clone();
     let material = network.material.clone();
     let described = material.clone();
+    let trusted = Arc::clone(&network.trusted);
     let scrub_file = Some(config.data_dir.join(SCRUB_FILE));
     NodeComponents {
         config,
@@ -160,6 +161,7 @@ fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<S
         authorities: Authorities {
             verify: Box::new(move |certificate| material.verify_candidate(certificate)),
             trust: Box::new(move || described.trust()),
+            grants_sha256: Box::new(move || Some(trusted.comparable_sha256())),
         },
         blocking: Blocking::Pool,
         reads_remotely: switches.remote_groups,

@@ -6,6 +6,7 @@ use eunoe_cluster::config::Config;
 use eunoe_cluster::identity::directory::PeerDirectory;
 use eunoe_cluster::node_error::NodeError;
 
+use crate::audit_trail::TrustedSources;
 use crate::oidc::{Issuer, Issuers};
 use crate::peer::PeerLinks;
 use crate::revocation::RevokedFile;
@@ -18,13 +19,15 @@ pub(super) struct NetworkStack {
     pub(super) revoked_file: Option<Arc<RevokedFile>>,
     pub(super) directory: PeerDirectory,
     pub(super) links: PeerLinks,
+    pub(super) trusted: Arc<TrustedSources>,
 }
 
 impl NetworkStack {
     /// Loads the certificates and keys named in the configuration.
     pub(super) fn open(config: &Config) -> Result<Self, NodeError> {
         let material = TlsMaterial::load_for_member(config)?;
-        let issuers = config.issuers.iter().map(Issuer::load_or_reject_all).collect();
+        let issuers = Issuers::from_iter(config.issuers.iter().map(Issuer::load_or_reject_all));
+        let trusted = Arc::new(TrustedSources::new(config, material.clone(), issuers.clone()));
         let directory = PeerDirectory::new(config.placement, config.peer_entries());
         let revoked_file = RevokedFile::load(&config.tls, directory.revocations())?.map(Arc::new);
         let configured = config.peer_entries().collect();
@@ -35,6 +38,7 @@ impl NetworkStack {
             revoked_file,
             directory,
             links,
+            trusted,
         })
     }
 }

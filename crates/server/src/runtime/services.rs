@@ -163,7 +163,10 @@ pub(super) async fn clients(
     shared.spawn(load::sample(Arc::clone(shared), Arc::clone(log)));
     let services = core.services(stop.clone())?;
     ledger_run::close_earlier(shared, &services.ledger);
-    let trail = Trail::open(shared).await?;
+    let trail = Trail::open(shared, Arc::clone(&services.gate)).await?;
+    // Before the first client is served, so that a short run with another issuer leaves a trace too.
+    trail.record_trust(&network.trusted).await?;
+    shared.spawn(Arc::clone(&trail).follow_trust(Arc::clone(&network.trusted)));
     shared.spawn(Arc::clone(&trail).run());
     let stores = Stores {
         log,

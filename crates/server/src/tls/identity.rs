@@ -5,9 +5,11 @@
 //! would be ambiguous.
 
 use std::fmt;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use eunoe_chat::call::requester::RequesterIdentity;
+use eunoe_chat::messaging::NamedAgent;
 use eunoe_cluster::identity::peer::{IdentityError, PeerIdentity, SpkiHash};
 use eunoe_core::placement::{Country, Site};
 use eunoe_types::{Grant, NodeId, Realm, Role, TenantId, TimeMs};
@@ -64,8 +66,10 @@ pub struct ClientIdentity {
     pub until: Option<SystemTime>,
     /// When its token was issued. `None` without a token, or if the token does not state it.
     pub issued: Option<TimeMs>,
+    /// The configured name of its token's issuer. A privacy link has none.
+    pub issuer: Option<Arc<str>>,
     /// The agent whom its token names for the conversations that it starts.
-    pub agent: Option<String>,
+    pub agent: Option<NamedAgent>,
     /// The key that its connection presented, if any.
     pub key: Option<SpkiHash>,
     /// Whether the gate admitted it from a country without a transfer instrument, so that it may get no data.
@@ -117,6 +121,7 @@ impl ClientIdentity {
             country: None,
             until: None,
             issued: None,
+            issuer: None,
             agent: None,
             key: None,
             is_transfer_blocked: false,

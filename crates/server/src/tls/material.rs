@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
 use eunoe_cluster::config::{Config, TlsConfig};
-use eunoe_cluster::identity::peer::{IdentityError, PeerIdentity};
+use eunoe_cluster::identity::peer::{IdentityError, PeerIdentity, SpkiHash};
 use eunoe_cluster::identity::trust::Trust;
 use eunoe_core::placement::Site;
 use eunoe_types::{NodeId, Realm};
@@ -88,6 +88,8 @@ pub(super) struct Loaded {
     /// The earliest expiry in the node's own chain.
     expires: SystemTime,
     trust: Option<Trust>,
+    /// The keys in `tls.ca`, and then those of each authority of clients.
+    authority_keys: Vec<Vec<SpkiHash>>,
 }
 
 impl TlsMaterial {
@@ -216,6 +218,11 @@ impl TlsMaterial {
         self.current().trust.clone()
     }
 
+    /// The keys in `tls.ca`, and then those in each file of `tls.client_authorities`, each in ascending order.
+    pub(crate) fn authority_keys(&self) -> Vec<Vec<SpkiHash>> {
+        self.current().authority_keys.clone()
+    }
+
     /// This node, as identified by its certificate.
     pub fn own(&self) -> PeerIdentity {
         self.inner.current.borrow().own
@@ -307,8 +314,11 @@ impl Files {
             own: Authority::new(roots.clone(), &config.ca_grant, provider)?,
             of_clients: Vec::new(),
         };
+        let mut authority_keys = vec![trust::keys(&authorities)];
         for (file, configured) in self.client_authorities.iter().zip(&config.client_authorities) {
-            let roots = root_store(&file.certificates()?)?;
+            let certificates = file.certificates()?;
+            authority_keys.push(trust::keys(&certificates));
+            let roots = root_store(&certificates)?;
             clients
                 .of_clients
                 .push(Authority::new(roots, &configured.grant, provider)?);
@@ -323,6 +333,7 @@ impl Files {
             clients,
             expires: earliest_expiry(&certified.cert)?,
             trust: trust::describe(&authorities, &certified.cert, provider),
+            authority_keys,
             certified,
         };
         let checked = loaded.check(&loaded.certified.cert, provider);

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::UNIX_EPOCH;
 
+use eunoe_cluster::identity::peer::SpkiHash;
 use eunoe_cluster::identity::trust::{TRUSTED_MAX, Trust};
 use eunoe_types::TimeMs;
 use rustls::RootCertStore;
@@ -12,6 +13,14 @@ use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::ParsedCertificate;
 
 use super::identity;
+
+/// Returns the keys of authorities in ascending order.
+pub(super) fn keys(authorities: &[CertificateDer<'_>]) -> Vec<SpkiHash> {
+    let keys = authorities
+        .iter()
+        .map(|authority| identity::spki_sha256(authority));
+    Vec::from_iter(BTreeSet::from_iter(keys.flatten()))
+}
 
 /// Describes `authorities`. If several of them verify `chain`, as an authority's old and renewed certificates
 /// do, the issuer is the one that expires last. Returns `None` if none does.
@@ -35,13 +44,9 @@ pub(super) fn describe(
     });
     let (expires, issuer) = issuers.max()?;
     let expires = expires.duration_since(UNIX_EPOCH).ok()?.as_secs();
-    let keys = authorities
-        .iter()
-        .map(|authority| identity::spki_sha256(authority));
-    let keys: BTreeSet<_> = keys.flatten().collect();
     Some(Trust {
         issuer,
         expires: TimeMs(expires.saturating_mul(1_000)),
-        trusted: keys.into_iter().take(TRUSTED_MAX).collect(),
+        trusted: keys(authorities).into_iter().take(TRUSTED_MAX).collect(),
     })
 }

@@ -389,6 +389,7 @@ pub(crate) fn state() -> PeerState {
         disk_headroom: Some(7),
         is_behind_destination: true,
         contradicts_witness: false,
+        grants_sha256: Some([9; 32]),
         load: Some(eunoe_cluster::peer::outcome::Load(
             eunoe_proto::cluster::NodeLoad {
                 calls: 7,

@@ -183,6 +183,7 @@ fn omissions(l: Language, header: &ExportHeader, counts: &ExportSummary) -> Mark
                     "label" => (l.text("never_labels")),
                     "field" => (l.text("never_fields")),
                     "hold" => (l.text("never_holds")),
+                    "audit_event" => (l.text("never_events")),
                     other => (l.with("never_other", &[html! { (other) }])),
                 } }
             }

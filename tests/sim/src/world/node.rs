@@ -152,6 +152,7 @@ impl Node {
             authorities: Authorities {
                 verify: Box::new(settings::candidate),
                 trust: Box::new(|| None),
+                grants_sha256: Box::new(|| None),
             },
             config,
             raft,

@@ -76,6 +76,7 @@ impl World {
             key_backends: key_backends.clone(),
             without_vaults: true,
             plaintexts: true,
+            person: Vec::new(),
             page_trials: 200_000_000,
         };
         let report = tokio::task::block_in_place(|| args.run()).unwrap();

@@ -24,7 +24,7 @@ use crate::transparency::receipts::{offline, path};
 /// It is also a valid name of a tenant.
 const MARKER: &str = "xq7marker";
 /// The privileged methods that are named like reads, or that neither a DPO nor an operator may call.
-const ALSO_RECORDED: [&str; 8] = [
+const ALSO_RECORDED: [&str; 9] = [
     "AnnounceExport",
     "DescribeSubject",
     "ExportSubject",
@@ -32,6 +32,7 @@ const ALSO_RECORDED: [&str; 8] = [
     "GetSubject",
     "ListAccesses",
     "ListAffected",
+    "ListAuditEvents",
     "ListConsents",
 ];
 
@@ -222,6 +223,12 @@ async fn every_method_leaves_its_events_and_no_marker() {
             until_true("the node serves", async || node.cluster.readiness(1).await.0).await;
         }
         assert_no_marker(&fs::read(node.cluster.data_dir(1).join("audit-spool")).unwrap());
+        if name == "ListAuditEvents" {
+            // The marker is no cursor, and a read that fails has no event.
+            node.cluster
+                .cli(&["audit", "events", "--tenant", MARKER, "--role", role])
+                .await;
+        }
         let is_read = ["Get", "List", "Check", "Watch", "Describe"]
             .iter()
             .any(|it| name.starts_with(it));
@@ -237,7 +244,16 @@ async fn every_method_leaves_its_events_and_no_marker() {
     wanted.push(json!({"event.reason": "TOKEN_REVOKED", "user.roles": ["platform"]}));
     let events = node.until_events(&wanted).await;
     assert_no_marker(json!(events).to_string().as_bytes());
-    for event in events {
+    for event in events.iter().filter(|it| it["event.action"] != "Trust") {
+        let is_refused_at_gate = event["event.type"] == json!(["denied"]);
+        assert!(
+            is_refused_at_gate || event["eunoe.object.type"].is_string(),
+            "{event}"
+        );
+        assert!(
+            event["ecs.version"].is_string() && event["event.kind"] == "event",
+            "{event}"
+        );
         let is_routine = routine.contains(event["event.action"].as_str().unwrap());
         assert!(!is_routine || event["event.type"] == json!(["denied"]), "{event}");
         let credentials = ["user.hash", "eunoe.key_sha256", "eunoe.token_sha256"];
@@ -282,7 +298,7 @@ async fn release_a_hold(node: &Node) -> Value {
         .await;
     let of_dora = shop.lines("audit events --user dora").await;
     assert!(of_dora.len() == 1 && has(&of_dora[0], &released), "{of_dora:?}");
-    shop.assert_refused("audit events --role dpo", "ROLE").await;
+    shop.assert_refused("audit events --role operator", "ROLE").await;
     released
 }
 
@@ -317,15 +333,17 @@ async fn events_name_who_did_what_survive_a_crash_expire_and_are_verified() {
             .unwrap();
         assert_eq!(serde_json::from_str::<Value>(&line).unwrap(), *event);
     }
+    // Each read of the events adds one.
     let (code, printed) = node.verify(|_| ()).await;
+    let verified: Value = serde_json::from_str(&printed).unwrap();
     assert!(
-        code == Some(0) && printed.contains(&format!("\"events\":{}", events.len())),
+        code == Some(0) && verified["events"].as_u64() >= Some(events.len() as u64),
         "{printed}"
     );
     let changes: [fn(&mut Vec<String>); 4] = [
         |lines| lines[0] = lines[0].replace("success", "failure"),
         |lines| drop(lines.remove(0)),
-        |lines| drop(lines.pop()),
+        |lines| lines.retain(|line| !line.contains("unclean_stop")),
         |lines| lines.rotate_left(1),
     ];
     for change in changes {
@@ -335,7 +353,9 @@ async fn events_name_who_did_what_survive_a_crash_expire_and_are_verified() {
 
     instrumented::set_clocks_ahead(node.dir.path(), 4);
     until_true("the events expire", async || {
-        node.cluster.cli(&["audit", "events"]).await.is_empty()
+        let left = node.cluster.cli(&["audit", "events"]).await;
+        // The node's trust is recorded again, so that it stays known.
+        left.iter().any(|it| it["event.reason"] == "unchanged") && !left.iter().any(|it| events.contains(it))
     })
     .await;
     let (code, printed) = node.verify(|_| ()).await;

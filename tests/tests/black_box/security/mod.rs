@@ -2,6 +2,7 @@
 
 pub(crate) mod attack;
 mod audit_events;
+mod audit_questions;
 pub(crate) mod bad_calls;
 mod blocked;
 mod canaries;
@@ -12,3 +13,4 @@ mod records;
 mod refused_certificates;
 pub(crate) mod revocation;
 mod test_switches;
+mod token_effects;

@@ -1,19 +1,18 @@
 //! Writes that a visitor or an agent makes with their own token (ADR 35). They are checked here, and then take
 //! the platform's path.
 
+pub(super) mod agent;
 pub(crate) mod allowance;
 mod changes;
 
 use std::sync::Arc;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::control::{self, DEFAULT_CLASS};
+use eunoe_core::control::DEFAULT_CLASS;
 use eunoe_core::data::{
     self, ConversationState, DeskAction, NewParticipant, Operation, ParticipantKind, Profile, Reply, Viewer,
 };
-use eunoe_types::{
-    ConversationId, ErrorCode, KeyKind, Outcome, RequesterMac, Role, Seq, TenantId, TimeMs, content_type,
-};
+use eunoe_types::{ConversationId, ErrorCode, Outcome, Role, Seq, TenantId, TimeMs, content_type};
 
 use super::conversations::reply_error;
 use super::create::by_request_id;
@@ -24,9 +23,6 @@ use crate::storage::content::{PartContent, PartInput};
 use crate::storage::naming::{ConversationName, Person};
 use crate::storage::rejection::{no_such_parent, parent_is_note};
 use allowance::{Allowance, Kind};
-
-/// Maximum erasures that are compared with the time of a token.
-const ERASURES_MAX: usize = 256;
 
 /// A person whose tenant lets them write, for one call.
 pub struct OwnWriter {
@@ -237,35 +233,6 @@ impl ChatService {
         let (id, viewer) = self.place_of(writer, name, purpose).await?;
         refuse_set(&[("assignee", viewer.is_visitor)])?;
         Ok(ConversationName::Id(id))
-    }
-
-    /// Returns the agent whom a token names, unless they may have been erased since it was issued. Nothing
-    /// distinguishes an erased reference from a new one, so the erasure of any person counts.
-    pub async fn agent_of_token(
-        &self,
-        writer: &OwnWriter,
-        agent: Option<&str>,
-        issued: Option<TimeMs>,
-    ) -> ApiResult<Option<String>> {
-        let Some(agent) = agent else { return Ok(None) };
-        self.context.keys.barrier().await?;
-        let tenant = self.context.known_tenant(&writer.tenant).await?;
-        if self.gate.current_key(&tenant, agent)?.is_some() {
-            return Ok(Some(agent.to_owned()));
-        }
-        let mut later = self
-            .context
-            .groups
-            .control()
-            .with_view(|view| control::erasures_of(view, &tenant.key().kid(), None, ERASURES_MAX))??;
-        later.retain(|(_, row)| issued <= Some(row.requested));
-        let may_be_erased = later.len() == ERASURES_MAX
-            || later.iter().any(|(_, row)| {
-                row.kind == KeyKind::Subject.tag()
-                    && row.requester != RequesterMac::default()
-                    && row.state.cancelled().is_none()
-            });
-        Ok((!may_be_erased).then(|| agent.to_owned()))
     }
 
     /// Checks a visitor's new conversation, adds the agent that their token names, and passes it to `create`.

@@ -5,6 +5,7 @@ mod disproof;
 mod events;
 mod fetch;
 mod monitor;
+mod trust;
 
 use std::path::PathBuf;
 
@@ -41,9 +42,12 @@ pub(crate) enum AuditCommand {
 pub(crate) enum ClusterAuditCommand {
     /// Fetch a checkpoint of the transparency log
     Checkpoint,
-    /// Print the privileged calls and the refusals as JSON lines, oldest first (role auditor for all tenants). With
-    /// --tenant, only that tenant's
+    /// Print the privileged calls and the refusals as JSON lines, oldest first (role auditor, or dpo). With
+    /// --tenant, or with a credential for one tenant, only that tenant's
     Events(events::EventsArgs),
+    /// Print which issuers and authorities the nodes trusted, for which roles, and when (role auditor, or dpo). With
+    /// --tenant, only those that could issue for that tenant
+    Trust(trust::TrustArgs),
     /// Copy the transparency log into a directory, in C2SP tlog-tiles layout. Existing tiles are kept
     Fetch {
         /// Destination directory
@@ -80,6 +84,7 @@ pub(crate) async fn run(global: &Global, command: AuditCommand) -> Result<(), Fa
     match command {
         ClusterAuditCommand::Checkpoint => output::bytes(client.audit().checkpoint().await?.as_bytes()),
         ClusterAuditCommand::Events(args) => events::print(global, &client, args).await,
+        ClusterAuditCommand::Trust(args) => trust::print(global, &client, args).await,
         ClusterAuditCommand::Fetch { directory, new_max } => {
             fetch::fetch(global, &client, &directory, new_max).await
         }

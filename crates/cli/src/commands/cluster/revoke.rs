@@ -22,6 +22,8 @@ const UNKNOWN_KEY: &str = "this is no node's key, and the cluster has no list of
                            as a certificate's fingerprint, refuses no client; use --certificate to be sure";
 const EVERY_TENANT: &str =
     "--tenant does not limit a revocation: the subject's tokens are refused in every tenant";
+const ONE_TENANT: &str = "your credential is for one tenant, so the subject's tokens for other tenants, or for all of \
+                          them, still work";
 const NOT_EXPORTED: &str = "the revocation is not in the backups yet, so a restore would lose it. That takes seconds, \
                             unless the cluster is sealed or cannot back up; check with `eunoe cluster revocations`";
 const OTHER_REALM: &str = "the certificate is not of this cluster's realm, so this cluster never accepted it; check \
@@ -39,7 +41,7 @@ pub(crate) struct RevokeArgs {
     /// SHA-256 of the public key to refuse permanently. This is not the certificate's fingerprint
     #[arg(long, value_name = "HEX", group = "credential", value_parser = key_hash::of_hex)]
     key_sha256: Option<TypedHash>,
-    /// Refuse the tokens of this subject, in every tenant and role
+    /// Refuse the tokens of this subject, in every role and in every tenant that your credential is for
     #[arg(long, value_name = "SUBJECT", group = "credential")]
     token_subject: Option<String>,
     /// Refuse only the tokens that were issued before this date or time, or have no `iat`. The default is now
@@ -60,10 +62,10 @@ fn leaf_in(path: &Path) -> Result<Leaf, Failure> {
 pub(super) async fn run(global: &Global, cluster: &Cluster<'_>, args: RevokeArgs) -> Result<(), Failure> {
     let leaf = args.certificate.as_deref().map(leaf_in).transpose()?;
     let key = leaf.as_ref().map(|leaf| leaf.key);
-    let (revocation, unconfirmed) = match key.or(args.key_sha256.map(|hash| hash.key)) {
+    let (revocation, unconfirmed, tenant) = match key.or(args.key_sha256.map(|hash| hash.key)) {
         Some(key) => {
             let response = cluster.revoke_key(key).await?;
-            (response.revocation, response.unconfirmed_nodes)
+            (response.revocation, response.unconfirmed_nodes, String::new())
         }
         None => {
             let subject = args.token_subject.unwrap_or_default();
@@ -74,17 +76,21 @@ pub(super) async fn run(global: &Global, cluster: &Cluster<'_>, args: RevokeArgs
                 lifetime_days: args.token_lifetime_days.unwrap_or_default(),
             };
             let response = cluster.revoke_tokens(request).await?;
-            (response.revocation, response.unconfirmed_nodes)
+            (response.revocation, response.unconfirmed_nodes, response.tenant)
         }
     };
     let revocation = revocation.unwrap_or_default();
     let mut json = revocation_json(&revocation);
     json.insert("unconfirmed_nodes".to_owned(), json!(unconfirmed));
+    insert_text(&mut json, "tenant", &tenant);
     let identity = leaf.as_ref().and_then(|leaf| leaf.identity.as_deref());
     insert_text(&mut json, "identity", identity.unwrap_or_default());
     output::result(global.output, &Value::Object(json), || {
         let holder = match identity {
             Some(identity) => format!(" ({})", output::printable(identity)),
+            None if !tenant.is_empty() => {
+                format!(", in every role of the tenant {}", output::printable(&tenant))
+            }
             None if revocation.key_sha256.is_empty() => ", in every tenant and role".to_owned(),
             None => String::new(),
         };
@@ -96,6 +102,7 @@ pub(super) async fn run(global: &Global, cluster: &Cluster<'_>, args: RevokeArgs
         (Some(leaf), _) => doubt_about(leaf, cluster.status().await.ok().map(|status| status.realm)),
         (None, Some(hash)) if hash.has_colons => Some(FINGERPRINT),
         (None, Some(_)) => Some(UNKNOWN_KEY),
+        (None, None) if !tenant.is_empty() => Some(ONE_TENANT),
         (None, None) => global.tenant.as_ref().map(|_| EVERY_TENANT),
     };
     let awaits_export = cluster.revocations().await.is_ok_and(|all| all.awaits_export);

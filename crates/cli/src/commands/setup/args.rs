@@ -175,6 +175,9 @@ pub(crate) struct IssuerSettings {
     /// Refuse a token whose subject does not start with this text
     #[arg(long, value_name = "TEXT", value_parser = text)]
     subject_prefix: Option<String>,
+    /// Refuse a token whose claim eunoe_agent does not start with this text
+    #[arg(long, value_name = "TEXT", value_parser = text)]
+    agent_prefix: Option<String>,
 }
 
 /// `eunoe setup cluster`

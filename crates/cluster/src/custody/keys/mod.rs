@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use eunoe_core::StateView;
 use eunoe_core::control::KeyOutcome;
-use eunoe_crypto::{ContentKey, KeyRefs, SecretKey};
+use eunoe_crypto::{ContentKey, EventKey, KeyRefs, SecretKey};
 use eunoe_keyring::{
     Conversation, HeldKey, Keyring, KeyringError, NewPerson, PreparedKey, Tenant, Unsealed, UnusedNames,
 };
@@ -329,6 +329,11 @@ impl Keys {
     /// node.
     pub fn blind(&self, kid: Kid) -> ApiResult<Option<SecretKey>> {
         self.lookup(|keys, view| keys.blind(view, kid))
+    }
+
+    /// Returns the key of a person's pseudonyms in audit events, even if they are fenced.
+    pub fn event_key(&self, person: Kid) -> ApiResult<Option<EventKey>> {
+        self.lookup(|keys, view| keys.event_key(view, person))
     }
 
     /// Returns a record key. `None` if it is erased or not yet applied on this node.

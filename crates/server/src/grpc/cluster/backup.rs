@@ -12,6 +12,7 @@ use eunoe_types::ErrorCode;
 use futures::future::FutureExt as _;
 
 use super::{CHANGE_TIMEOUT, Cluster, cluster_rejection};
+use crate::audit_trail::trace;
 use crate::grpc::backups;
 use crate::grpc::service::ResponseStream;
 
@@ -46,9 +47,11 @@ impl Cluster {
         let counter = Arc::clone(&written);
         let work = async move {
             let (sets, warnings) = configured.create(&counter).await?;
+            let created = Vec::from_iter(sets.iter().map(backups::created_set));
+            trace::note_backup_sets(&Vec::from_iter(created.iter().map(|set| set.name.clone())));
             Ok(proto::CreateBackupResponse {
                 bytes_written: sets.iter().map(|set| set.written.bytes).sum(),
-                sets: sets.iter().map(backups::created_set).collect(),
+                sets: created,
                 warnings,
                 survival: Some(service.survival().await?),
             })

@@ -256,6 +256,10 @@ impl Cluster {
             issuer_left_seconds: trust.map(|trust| trust.seconds_left(env::now())),
             trusted_sha256: trust
                 .map_or_else(Vec::new, |trust| trust.trusted.iter().map(hex::encode).collect()),
+            grants_sha256: state
+                .and_then(|state| state.grants_sha256)
+                .map(hex::encode)
+                .unwrap_or_default(),
             lacks_last_export: state.is_some_and(|state| state.lacks_last_export),
             backup_failure: state
                 .and_then(|state| state.backup_failure.clone())

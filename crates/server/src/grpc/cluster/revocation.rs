@@ -16,7 +16,9 @@ use eunoe_types::{ErrorCode, Fault, NodeId, Retry, TimeMs};
 use futures::future::join_all;
 
 use super::{CHANGE_TIMEOUT, Cluster, cluster_rejection};
+use crate::audit_trail::trace;
 use crate::grpc::input;
+use crate::revocation::scoped_name;
 use crate::tls::ClientIdentity;
 
 /// How long a node may take to confirm that it enforces a revocation.
@@ -86,13 +88,27 @@ impl Cluster {
             ));
         }
         self.prepare_revocation().await?;
+        // An older node would not enforce a revocation for one tenant.
+        let can_limit = self
+            .control()
+            .with_view(|view| Capability::TenantRevocations.is_enabled(view))??;
+        let scope = caller.tenant.name().filter(|_| can_limit);
+        let account = self.context.keyring.unsealed()?.account("", &subject);
+        trace::note_account(
+            &self.context.people.event_keys_in(scope, &subject).await?,
+            account,
+        );
         let revoke = async |name: &str| {
-            let hash = self.context.keyring.unsealed()?.token_subject(name);
+            let hash = self
+                .context
+                .keyring
+                .unsealed()?
+                .token_subject(&scoped_name(scope, name));
             self.propose(&Command::Revocation(RevocationCommand::Tokens(hash, new)))
                 .await?;
             ApiResult::Ok(hash)
         };
-        let others = self.context.people.names_to_revoke(&subject).await?;
+        let others = self.context.people.names_to_revoke(scope, &subject).await?;
         let subject = revoke(&subject).await?;
         for name in others {
             revoke(&name)
@@ -105,6 +121,7 @@ impl Cluster {
         Ok(proto::RevokeTokensResponse {
             unconfirmed_nodes: self.unconfirmed_nodes(None).await?,
             revocation: Some(token_revocation(&subject, stored.unwrap_or(new))),
+            tenant: scope.map(ToString::to_string).unwrap_or_default(),
         })
     }
 

@@ -3,6 +3,7 @@
 use eunoe_types::Grant;
 
 use super::*;
+use crate::oidc::identity::Claim;
 
 /// The name, the roles and the tenants of each issuer.
 const SOURCES: [(&str, &str, &str); 3] = [
@@ -45,7 +46,7 @@ fn assert_only_grants_hold(issuers: &Issuers, fixtures: &[TestIssuer; 3]) {
                 // All issuers use the same key id.
                 let expected = if name != own {
                     Err(TokenError::Signature)
-                } else if tenant == "*" && role != Role::Operator {
+                } else if tenant == "*" && !matches!(role, Role::Operator | Role::Auditor) {
                     Err(TokenError::Tenant)
                 } else if roles.contains(role.name()) && (tenants == "*" || tenants.contains(tenant)) {
                     Ok(role)
@@ -144,4 +145,87 @@ fn a_listed_issuer_needs_a_subject_with_its_prefix_and_may_omit_the_tenant() {
             "{claims}"
         );
     }
+}
+
+fn visitors_issuer(fixture: &TestIssuer, agent_prefix: Option<&str>) -> Issuer {
+    let config = Oidc {
+        subject_prefix: "visitor/".to_owned(),
+        agent_prefix: agent_prefix.map(str::to_owned),
+        country_claim: None,
+        ..config(fixture, "shop", "subject", "acme")
+    };
+    Issuer::load(&config).unwrap()
+}
+
+#[test]
+fn every_claim_has_a_limit() {
+    let fixture = TestIssuer::new();
+    let issuer = visitors_issuer(&fixture, Some("agent/"));
+    let within = claims("shop", Role::Subject, "acme");
+    let granted = issuer.verify(&fixture.token(&within)).unwrap();
+    let mut next = Some(Claim::Role);
+    while let Some(claim) = next {
+        // Beyond its limit, a claim is refused or changes nothing. Each row names the next, so none can be skipped.
+        let (name, beyond, refusal, following) = match claim {
+            Claim::Role => (
+                "role",
+                json!("dpo"),
+                Some(TokenError::NotGranted),
+                Some(Claim::Tenant),
+            ),
+            Claim::Tenant => (
+                "tenant",
+                json!("beta"),
+                Some(TokenError::NotGranted),
+                Some(Claim::Subject),
+            ),
+            Claim::Subject => (
+                "sub",
+                json!("customer/1"),
+                Some(TokenError::SubjectPrefix),
+                Some(Claim::Agent),
+            ),
+            Claim::Agent => (
+                "eunoe_agent",
+                json!("customer/1"),
+                Some(TokenError::AgentPrefix),
+                Some(Claim::Country),
+            ),
+            Claim::Country => ("where", json!("de"), None, Some(Claim::IssuedAt)),
+            Claim::IssuedAt => ("iat", json!(now() + 3_600), None, Some(Claim::Expiry)),
+            Claim::Expiry => ("exp", json!("never"), Some(TokenError::Claims), None),
+        };
+        let mut claims = within.clone();
+        claims[name] = beyond;
+        let expected = refusal.map_or_else(|| Ok(granted.clone()), Err);
+        assert_eq!(issuer.verify(&fixture.token(&claims)), expected, "{claim:?}");
+        next = following;
+    }
+}
+
+#[test]
+fn an_agent_is_granted_only_by_a_prefix() {
+    let fixture = TestIssuer::new();
+    for (agent_prefix, agent, is_granted) in [
+        (Some("agent/"), "agent/7", true),
+        (None, "agent/7", false),
+        (None, "visitor/7", true),
+    ] {
+        let mut claims = claims("shop", Role::Subject, "acme");
+        claims["eunoe_agent"] = json!(agent);
+        let identity = visitors_issuer(&fixture, agent_prefix).verify(&fixture.token(&claims));
+        assert_eq!(identity.unwrap().agent.unwrap().is_granted, is_granted, "{agent}");
+    }
+}
+
+#[test]
+fn a_keys_thumbprint_is_that_of_rfc_8037() {
+    let fixture = TestIssuer::new();
+    let x = "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo";
+    fixture.publish(&[json!({"kid": "any", "x": x, "kty": "OKP", "crv": "Ed25519"})]);
+    let thumbprints = fixture.issuer().thumbprints();
+    assert_eq!(
+        URL_SAFE_NO_PAD.encode(thumbprints.concat()),
+        "kPrK_qmxVWaYVA9wwBF6Iuo3vVzz7TxHCTwXBygrS4k"
+    );
 }

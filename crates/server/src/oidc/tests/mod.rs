@@ -4,16 +4,19 @@ mod key_sets;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 use std::path::PathBuf;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use eunoe_types::TimeMs;
+use eunoe_core::placement::Country;
+use eunoe_types::{Role, TenantId, TimeMs};
 use jsonwebtoken::{Algorithm, EncodingKey, Header, encode};
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ED25519, PublicKeyData as _, SignatureAlgorithm};
-use serde_json::json;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::*;
+use crate::tls::TenantScope;
 
 const ISSUER: &str = "https://login.example.eu";
 
@@ -91,6 +94,7 @@ impl TestIssuer {
             grant: eunoe_types::Grant::all(),
             default_tenant: None,
             subject_prefix: String::new(),
+            agent_prefix: None,
             is_in_oidc_table: true,
         })
         .unwrap()

@@ -2,6 +2,7 @@
 
 mod absent;
 mod disks;
+mod events;
 mod memory;
 mod moved;
 mod records;
@@ -67,6 +68,16 @@ impl Copies {
 /// Runs the recovery tool on all copied directories without their vaults, plus the given vaults and memory
 /// dumps.
 fn attack(copies: &[&Copies], vaults: &[PathBuf], memory_dumps: &[PathBuf]) -> Report {
+    attack_on_people(copies, vaults, memory_dumps, &[])
+}
+
+/// Like [`attack`], and also looks for these names in the audit events.
+fn attack_on_people(
+    copies: &[&Copies],
+    vaults: &[PathBuf],
+    memory_dumps: &[PathBuf],
+    names: &[&str],
+) -> Report {
     let args = Args {
         dir: copies.iter().flat_map(|copies| copies.dirs()).collect(),
         file: Vec::new(),
@@ -75,6 +86,7 @@ fn attack(copies: &[&Copies], vaults: &[PathBuf], memory_dumps: &[PathBuf]) -> R
         key_backends: KeyBackends::default(),
         without_vaults: true,
         plaintexts: true,
+        person: names.iter().map(|name| (*name).to_owned()).collect(),
         page_trials: PAGE_TRIALS,
     };
     let report = tokio::task::block_in_place(|| args.run()).unwrap();

@@ -71,6 +71,16 @@ impl Issuer {
         sign(&self.key, KEY, &claims)
     }
 
+    /// A valid token in which the keys of the object `changed` are added or replaced.
+    pub(crate) fn token_with(&self, role: &str, person: &str, changed: &Value) -> String {
+        let mut claims = claims(role, person);
+        claims
+            .as_object_mut()
+            .unwrap()
+            .extend(changed.as_object().unwrap().clone());
+        sign(&self.key, KEY, &claims)
+    }
+
     /// A valid token of a further issuer with these keys.
     pub(crate) fn token_from(&self, issuer: &str, role: &str, person: &str) -> String {
         let mut claims = claims(role, person);

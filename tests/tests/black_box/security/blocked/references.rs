@@ -126,8 +126,8 @@ fn every_method_with_a_reference_has_a_row() {
         .services()
     {
         for method in service.methods().filter(|it| has_reference(&it.input())) {
-            // It has no tenant, and `rights::identity` covers it.
-            let is_covered = method.name() == "RevokeTokens";
+            // These need no tenant. `rights::identity` covers the first, and `rights::values` the second.
+            let is_covered = ["RevokeTokens", "ListAuditEvents"].contains(&method.name());
             assert!(
                 is_covered || TABLE.iter().any(|row| row.0 == method.name()),
                 "{}",

@@ -68,7 +68,13 @@ fn every_kind_of_value_keeps_every_duty() {
             })
             .await;
         }
+        let events = format!("audit events --subject {PERSON}");
+        until_true("an event is about the person", async || {
+            !shop.lines(&events).await.is_empty()
+        })
+        .await;
         shop.run(&format!("subject erase {PERSON}")).await;
+        assert!(shop.lines(&events).await.is_empty());
         shop.assert_refused(&format!("subject export {PERSON} -o gone"), "NOT_FOUND")
             .await;
     });

@@ -31,7 +31,9 @@ fn a_tenants_export_carries_or_counts_every_kind_of_value() {
         let moves = |value: Value| matches!(value.duties().moves, Duty::By(_));
         assert_eq!(all(|it| dump.has(it)), all(moves));
         let is_counted = |it: Value| left_out["values"][it.name()].as_u64() > Some(0);
-        assert_eq!(all(is_counted), all(|it| !moves(it) || it == Value::Link));
+        // Audit events are the cluster's records and not the tenant's, so the export has no count of them.
+        let stays = |it: Value| (!moves(it) && it != Value::AuditEvent) || it == Value::Link;
+        assert_eq!(all(is_counted), all(stays));
         let counts = [
             &result["links"],
             &left_out["values"]["link"],
