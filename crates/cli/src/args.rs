@@ -63,6 +63,14 @@ impl Arguments {
         );
         if self.global.tenant.is_none() && !must_be_named {
             self.global.tenant = tenant.filter(|tenant| !tenant.is_empty());
+            let is_filtered = matches!(&self.command, Command::Audit(audit) if audit.is_filtered_by_tenant());
+            if is_filtered && self.global.tenant.is_some() {
+                eunoe_cli_common::output::warn(
+                    self.global.output,
+                    "EUNOE_TENANT selects one tenant, so this leaves out other tenants and the operators' acts, and \
+                     `eunoe verify events` cannot check it; unset the variable, or give --tenant",
+                );
+            }
         }
     }
 

@@ -65,6 +65,16 @@ pub(crate) enum ClusterAuditCommand {
     },
 }
 
+impl AuditCommand {
+    /// Whether a tenant narrows its output.
+    pub(crate) fn is_filtered_by_tenant(&self) -> bool {
+        matches!(
+            self,
+            Self::Cluster(ClusterAuditCommand::Events(_) | ClusterAuditCommand::Trust(_))
+        )
+    }
+}
+
 /// Runs the command.
 pub(crate) async fn run(global: &Global, command: AuditCommand) -> Result<(), Failure> {
     let command = match command {

@@ -54,6 +54,7 @@ fn invalid(problem: &str) -> Failure {
 struct Batch {
     leaf: u64,
     first_line: usize,
+    last_line: usize,
     events: u64,
     digest: Sha256,
 }
@@ -84,11 +85,13 @@ fn batches(saved: &[u8]) -> Result<Vec<Batch>, Failure> {
             }
             Some(last) if last.leaf == leaf => {
                 last.events += 1;
+                last.last_line = first_line;
                 last.digest.update(text);
             }
             Some(_) | None => batches.push(Batch {
                 leaf,
                 first_line,
+                last_line: first_line,
                 events: 1,
                 digest: Sha256::new_with_prefix(text),
             }),
@@ -114,18 +117,20 @@ struct Counts {
     expired_batches: u64,
     /// Those after the log's copy, or not after `--after`.
     unchecked_events: u64,
+    /// The first and the last line of each run of those.
+    unchecked_lines: Vec<(usize, usize)>,
 }
 
 fn compare(mut found: Vec<Batch>, anchors: Anchors, after: Option<u64>) -> Result<Counts, Failure> {
     let is_checked = |leaf: u64| Some(leaf) > after && leaf < anchors.size;
-    let mut counts = Counts {
-        unchecked_events: found
-            .iter()
-            .filter(|it| !is_checked(it.leaf))
-            .map(|it| it.events)
-            .sum(),
-        ..Counts::default()
-    };
+    let mut counts = Counts::default();
+    for run in found.split(|batch| is_checked(batch.leaf)) {
+        counts.unchecked_events += run.iter().map(|batch| batch.events).sum::<u64>();
+        let ends = run.first().zip(run.last());
+        counts
+            .unchecked_lines
+            .extend(ends.map(|(first, last)| (first.first_line, last.last_line)));
+    }
     found.retain(|batch| is_checked(batch.leaf));
     let mut found = found.into_iter().peekable();
     let changed = |batch: &Batch| {
@@ -155,6 +160,18 @@ fn compare(mut found: Vec<Batch>, anchors: Anchors, after: Option<u64>) -> Resul
     found.next().map_or(Ok(counts), |batch| Err(changed(&batch)))
 }
 
+/// Names the lines that no batch of the log covers. Anyone could have written them.
+fn unchecked_text(runs: &[(usize, usize)]) -> String {
+    let line = |(first, last): &(usize, usize)| {
+        let lines = match first == last {
+            true => format!("line {first}"),
+            false => format!("lines {first} to {last}"),
+        };
+        format!("NOT VERIFIED: {lines}, after the copy of the log or before --after\n")
+    };
+    runs.iter().map(line).collect()
+}
+
 pub(super) fn run(global: &Global, args: &EventsArgs) -> Result<(), Failure> {
     let signed = read_checkpoint(&args.log)?;
     let mut anchors = Anchors {
@@ -182,17 +199,17 @@ pub(super) fn run(global: &Global, args: &EventsArgs) -> Result<(), Failure> {
         "batches": counts.batches,
         "expired_batches": counts.expired_batches,
         "unchecked_events": counts.unchecked_events,
+        "unchecked_lines": counts.unchecked_lines,
         "cosigners": cosignatures::names(&agreement),
         "not_checked": NOT_CHECKED,
     });
     output::result(global.output, &json, || {
-        let unchecked = output::counted(counts.unchecked_events, "event")
-            + " after the copy of the log, or before --after";
         format!(
-            "valid: {}, and none is missing (batches: {}, expired before: {})\n{}\nnot checked: {unchecked}; {}",
+            "valid: {}, and none is missing (batches: {}, expired before: {})\n{}{}\nnot checked: {}",
             output::counted(counts.events, "event"),
             counts.batches,
             counts.expired_batches,
+            unchecked_text(&counts.unchecked_lines),
             cosignatures::format_cosigners(&agreement),
             NOT_CHECKED.join("; ")
         )
@@ -266,17 +283,25 @@ mod tests {
 
     #[test]
     fn only_what_was_compared_counts_as_verified() {
-        let counts = |events, batches, expired_batches, unchecked_events| {
+        let counts = |events, batches, expired_batches, unchecked_lines: &[(usize, usize)]| {
             Ok(Counts {
                 events,
                 batches,
                 expired_batches,
-                unchecked_events,
+                unchecked_events: unchecked_lines
+                    .iter()
+                    .flat_map(|(first, last)| *first..=*last)
+                    .count() as u64,
+                unchecked_lines: unchecked_lines.to_vec(),
             })
         };
         let saved = format!("\u{feff}{}\r\n", file(&[0, 1, 2, 3, 4]).replace('\n', "\r\n"));
-        assert_eq!(check(&saved, Some(3), None), counts(4, 3, 0, 1));
-        assert_eq!(check(&file(&[1, 2, 3]), Some(3), None), counts(3, 2, 1, 0));
-        assert_eq!(check(&file(&[2, 3]), None, Some(7)), counts(1, 1, 0, 1));
+        assert_eq!(check(&saved, Some(3), None), counts(4, 3, 0, &[(5, 5)]));
+        assert_eq!(check(&file(&[1, 2, 3]), Some(3), None), counts(3, 2, 1, &[]));
+        assert_eq!(check(&file(&[2, 3]), None, Some(7)), counts(1, 1, 0, &[(1, 1)]));
+        assert_eq!(
+            check(&file(&[0, 1, 2, 3, 4]), None, Some(7)),
+            counts(1, 1, 0, &[(1, 3), (5, 5)])
+        );
     }
 }
