@@ -18,6 +18,8 @@ const VISITOR_SUFFIXES: [&str; 8] = ["", "id", "uuid", "ref", "reference", "key"
 const TURN_DETAILS: [&str; 6] = ["meta", "metadata", "attributes", "properties", "flags", "extra"];
 const PRIVATE_NOTE: &str =
     "marks a private note, which the visitor could read if it were imported: use private instead";
+const PRIVATE_CONTENT: &str =
+    "marks content as private, which only a whole turn can be: set private on the turn";
 
 /// How often each unknown key occurs.
 #[derive(Default)]
@@ -91,6 +93,31 @@ pub(super) fn refuse_private_turn(turn: &Map<String, Value>) -> Result<(), Malfo
         let nested = value.as_object().filter(|_| TURN_DETAILS.contains(&key));
         let mut nested = nested.into_iter().flatten();
         marks_private(key, value) || nested.any(|(key, value)| marks_private(&simplified(key), value))
+    })
+}
+
+/// Refuses a turn that is not private, if its annotation, a part or an attachment is marked as private.
+pub(super) fn refuse_private_content(turn: &Map<String, Value>) -> Result<(), Malformed> {
+    for key in ["annotation", "parts", "attachments", "attachment"] {
+        let items = match turn.get(key) {
+            Some(Value::Array(items)) => &items[..],
+            Some(item) => std::slice::from_ref(item),
+            None => &[],
+        };
+        for item in items.iter().filter_map(Value::as_object) {
+            let refused = refuse_private_turn(item).and_then(|()| refuse_private_content(item));
+            refused.map_err(|reason| malformed(format!("{key}.{}", reason.field), PRIVATE_CONTENT))?;
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a line that is marked as being for staff only. Other marks, such as `"public": false`, are true of every chat.
+pub(super) fn refuse_private_conversation(line: &Map<String, Value>) -> Result<(), Malformed> {
+    let problem = "marks the conversation as private, but its visitor could read it: mark its turns with private, \
+                   or remove the key";
+    refuse(line, problem, |key, value| {
+        matches!(key.strip_prefix("is").unwrap_or(key), "private" | "internal") && is_set(value)
     })
 }
 

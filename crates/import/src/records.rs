@@ -151,7 +151,7 @@ impl Records {
                     Layout::Lines
                 };
             }
-            if self.ends_record(byte, &nesting) {
+            if self.ends_record(byte, &nesting) && !self.is_wrapped(&bytes, &nesting) {
                 self.has_cr_endings |= byte == b'\r';
                 break;
             }
@@ -188,6 +188,21 @@ impl Records {
             }
         }
         Ok(())
+    }
+
+    /// Whether an unfinished object continues after the line ending that comes next. A line that is cut off must not take
+    /// the following conversations with it, so an opening brace continues it only if it is indented and may come next.
+    fn is_wrapped(&self, bytes: &[u8], nesting: &Nesting) -> bool {
+        if self.layout != Layout::Lines || nesting.depth == 0 || nesting.in_string {
+            return false;
+        }
+        let ahead = self.reader.buffer();
+        let Some(next) = ahead.iter().position(|byte| !byte.is_ascii_whitespace()) else {
+            return false;
+        };
+        let is_indented = matches!(ahead[..next].last(), Some(b' ' | b'\t'));
+        let awaits_value = matches!(bytes.trim_ascii_end().last(), Some(b'[' | b',' | b':'));
+        matches!(ahead[next], b'"' | b'[' | b']' | b'}') || (is_indented && awaits_value)
     }
 
     fn ends_record(&self, byte: u8, nesting: &Nesting) -> bool {
@@ -230,6 +245,20 @@ mod tests {
         assert!(records.next().unwrap().unwrap().1.is_err());
         let (place, record) = records.next().unwrap().unwrap();
         assert_eq!((place.line, record), (2, Ok(b"{}".to_vec())));
+    }
+
+    #[test]
+    fn an_object_may_be_wrapped_but_a_cut_line_takes_no_other_with_it() {
+        for (text, first_lines) in [
+            ("{\"a\": [\n  {\"b\": 1},\n  {\"b\": 2}]}\n{}", &[1, 4][..]),
+            ("{}\r\n{\"a\": 1,\r\n\"b\": [2\r\n]}\r\n{}", &[1, 2, 5]),
+            ("{\"a\": [\n{}\n{}", &[1, 2, 3]),
+            ("{\"a\": 1\n {}\n {}", &[1, 2, 3]),
+        ] {
+            let mut records = Records::new(Box::new(text.as_bytes()));
+            let found = std::iter::from_fn(|| Some(records.next().unwrap()?.0.line));
+            assert_eq!(Vec::from_iter(found), first_lines, "{text}");
+        }
     }
 
     #[test]

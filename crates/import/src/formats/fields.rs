@@ -24,7 +24,8 @@ pub(super) fn parse(text: &str) -> Result<Value, Malformed> {
                 error.column()
             ),
         };
-        malformed("line", problem)
+        let hint = "; it is incomplete, or continues in a line that starts with { and is not indented";
+        malformed("line", problem + if error.is_eof() { hint } else { "" })
     })
 }
 

@@ -61,6 +61,7 @@ pub(super) fn parse(place: Place, text: &str, settings: &Settings) -> Result<Cha
     parents::check(&mut turns)?;
     chat.turns = turns;
     keys::refuse_private_note(&line.0)?;
+    keys::refuse_private_conversation(&line.0)?;
     chat.unknown_keys.count("", &line.0);
     chat.complete()?;
     Ok(chat)
@@ -173,6 +174,9 @@ fn turn(value: Value, defaults: &Defaults, chat: &mut Chat, settings: &Settings)
     let mut turn = Turn::new(kind, author.unwrap_or_else(|| default_author.to_owned()));
     turn.time = fields::time(&object.take("time"), "time", chat, settings)?;
     turn.is_private = keys::is_set(&object.take("private"));
+    if !turn.is_private {
+        keys::refuse_private_content(&object.0)?;
+    }
     turn.purpose = object.label("purpose", limits::PURPOSE_BYTES_MAX)?;
     if turn
         .purpose

@@ -96,7 +96,12 @@ fn visitor_and_agent_may_be_named() {
 #[test]
 fn a_malformed_line_is_refused_by_its_field() {
     let cases = [
-        ("{", "line", "is not JSON (column 1)"),
+        ("x", "line", "is not JSON (column 1)"),
+        (
+            "{",
+            "line",
+            "is not JSON (column 1); it is incomplete, or continues in a line that starts with { and is not indented",
+        ),
         ("[]", "line", "is not an object"),
         (r#"{"turns":[]}"#, "id", "is missing"),
         (r#"{"id":"","turns":[]}"#, "id", "is empty"),
@@ -334,4 +339,39 @@ fn a_parent_that_cannot_be_stored_is_refused() {
             (Some(1), "5")
         );
     }
+}
+
+#[test]
+fn a_private_mark_is_never_dropped() {
+    for (content, field) in [
+        (
+            r#""parent_turn":0,"annotation":{"name":"fraud","value":"likely","private":true}"#,
+            "annotation.private",
+        ),
+        (r#""parts":[{"text":"x","internal":true}]"#, "parts.internal"),
+        (
+            r#""parts":[{"attachment":{"url":"https://a.example","public":false}}]"#,
+            "parts.attachment.public",
+        ),
+        (
+            r#""attachments":[{"url":"https://a.example","visibility":"private"}]"#,
+            "attachments.visibility",
+        ),
+    ] {
+        let line = |mark: &str| {
+            format!(
+                r#"{{"id":"t","turns":[{{"from":"visitor","text":"x"}},{{"from":"agent",{mark}{content}}}]}}"#
+            )
+        };
+        assert_eq!(parse(&line("")).err().unwrap().field, format!("turns[1].{field}"));
+        assert!(parse(&line(r#""private":true,"#)).unwrap().turns[1].is_private);
+    }
+    assert_eq!(
+        parse(r#"{"id":"t","is_internal":true,"turns":[]}"#)
+            .err()
+            .unwrap()
+            .field,
+        "is_internal"
+    );
+    assert!(parse(r#"{"id":"t","private":false,"public":false,"turns":[]}"#).is_ok());
 }
