@@ -117,7 +117,7 @@ pub(crate) enum GrantCommand {
         /// Directory that `eunoe setup cluster` created
         dir: PathBuf,
         /// The roles, separated by commas
-        #[arg(long, required = true, value_delimiter = ',')]
+        #[arg(long, required = true, value_delimiter = ',', value_parser = trimmed)]
         roles: Vec<String>,
     },
     /// Stop trusting an issuer or an authority
@@ -138,10 +138,10 @@ pub(crate) struct EntryArgs {
 #[derive(Args, Clone, Serialize, Deserialize)]
 pub(crate) struct Scope {
     /// The roles that it may issue, separated by commas
-    #[arg(long, required = true, value_delimiter = ',')]
+    #[arg(long, required = true, value_delimiter = ',', value_parser = trimmed)]
     pub(super) roles: Vec<String>,
     /// The tenants for which it may issue them, separated by commas, or '*'
-    #[arg(long, required = true, value_delimiter = ',')]
+    #[arg(long, required = true, value_delimiter = ',', value_parser = trimmed)]
     pub(super) tenants: Vec<String>,
 }
 
@@ -289,6 +289,11 @@ fn policy(text: &str) -> Result<String, &'static str> {
     is_valid
         .then(|| text.to_owned())
         .ok_or("expected EU27, EEA or EEA+ADEQUATE(<number>), or countries of the EEA, as in ONLY(DE,AT)")
+}
+
+/// Reads a member of a list such as `dpo, auditor`.
+fn trimmed(text: &str) -> Result<String, std::convert::Infallible> {
+    Ok(text.trim().to_owned())
 }
 
 fn absolute(text: &str) -> Result<String, &'static str> {

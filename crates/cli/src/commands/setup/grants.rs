@@ -11,6 +11,7 @@ use toml::{Table, Value};
 
 use super::args::{GrantCommand, IssuerSettings};
 use super::inventory::{Inventory, Source, node_dir};
+use super::key_set;
 
 const CONFIG: &str = "eunoed.toml";
 /// Nodes accept this many issuers, and as many authorities.
@@ -60,7 +61,7 @@ fn changed(mut inventory: Inventory, command: GrantCommand, output: Output) -> R
         } => {
             inventory.grants.remove(&entry.name);
             check_issuer(&inventory, &settings)?;
-            let jwks = jwks_file.as_deref().map(read_key_set).transpose()?;
+            let jwks = jwks_file.map(|path| key_set::read(&path, output)).transpose()?;
             inventory
                 .grants
                 .insert(entry.name, Source::Issuer { settings, jwks });
@@ -121,18 +122,6 @@ fn check_issuer(others: &Inventory, new: &IssuerSettings) -> Result<(), Failure>
         ))),
         None => Ok(()),
     }
-}
-
-fn read_key_set(path: &Path) -> Result<String, Failure> {
-    let set: serde_json::Value = serde_json::from_str(&files::read(path)?).unwrap_or_default();
-    let problem = match set["keys"].as_array() {
-        None => "it is not a JSON Web Key Set: an object with the array `keys`",
-        Some(keys) if keys.iter().any(|key| key.get("d").or(key.get("k")).is_some()) => {
-            "it has a private key, and nodes need only the public ones"
-        }
-        Some(_) => return Ok(set.to_string()),
-    };
-    Err(Failure::file("use", path, &problem))
 }
 
 /// An issuer or an authority in a node's configuration.

@@ -9,6 +9,7 @@ mod cluster;
 mod directory;
 mod grants;
 mod inventory;
+mod key_set;
 mod location;
 mod nodes;
 mod renewal;
