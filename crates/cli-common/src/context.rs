@@ -66,10 +66,6 @@ fn localhost() -> String {
 
 const WRITE: &str = "write the context";
 
-fn read_text(path: &Path) -> std::io::Result<String> {
-    std::fs::read(path).and_then(|bytes| text_file::decode(&bytes))
-}
-
 fn write_toml(path: &Path, context: &impl Serialize) -> Result<(), Failure> {
     let text = toml::to_string(context).map_err(|error| Failure::io(WRITE, &error))?;
     files::write(path, &text, files::Access::Public)
@@ -95,7 +91,7 @@ impl ContextFile {
 
     /// Returns the context, and a warning for each key that is misspelt or from a later release.
     fn read(path: &Path) -> Result<(Self, Vec<String>), Failure> {
-        let text = read_text(path).map_err(|error| {
+        let text = text_file::read(path).map_err(|error| {
             let hint = "set EUNOE_CONTEXT or --context to a context file; `eunoe dev` writes one";
             Failure::usage(format!("cannot read {}: {error}; {hint}", path.display()))
         })?;
@@ -110,17 +106,11 @@ impl ContextFile {
             })
         });
         let file = parsed.map_err(|error| {
-            // The error's own display would quote the line. A missing key has an empty span at the start.
-            let span = error.span().filter(|span| span.end > 0);
-            let line = span.map(|span| {
-                text.bytes()
-                    .take(span.start)
-                    .filter(|byte| *byte == b'\n')
-                    .count()
-                    + 1
-            });
-            let line = line.map(|line| format!("line {line}: ")).unwrap_or_default();
-            Failure::usage(format!("{}: {line}{}", path.display(), error.message()))
+            Failure::usage(format!(
+                "{}: {}",
+                path.display(),
+                files::toml_problem(&text, &error)
+            ))
         })?;
         Ok((file, warnings))
     }
@@ -133,7 +123,9 @@ impl ContextFile {
     /// Gives an existing context these addresses and the roles that it lacks. Its other keys stay as they are, so that
     /// the release that wrote it can still read it. Without a valid context at `path`, this writes a new one.
     pub fn update(&self, path: &Path) -> Result<(), Failure> {
-        let old = read_text(path).ok().and_then(|text| text.parse::<Table>().ok());
+        let old = text_file::read(path)
+            .ok()
+            .and_then(|text| text.parse::<Table>().ok());
         let Some(old) = old.filter(|old| old.clone().try_into::<Self>().is_ok()) else {
             return self.write(path);
         };
@@ -364,7 +356,7 @@ mod tests {
                 .unwrap()
                 .update(&path)
                 .unwrap();
-            read_text(&path).unwrap()
+            text_file::read(&path).unwrap()
         };
         let edited = |text: &str| format!("token_file = 't'\nlater = 1\n{}", text.replace("tls/", "own/"));
         for (old, expected) in [

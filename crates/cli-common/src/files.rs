@@ -1,7 +1,7 @@
 //! File helpers. Writes are atomic: a file has either its old or its new content.
 
 use std::fs::{self, File, OpenOptions, Permissions};
-use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, Write as _};
+use std::io::{self, BufRead as _, BufReader, Seek as _, Write as _};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -9,6 +9,7 @@ use std::path::Path;
 use eunoe_types::text_file;
 use eunoe_verifier::saved;
 use rustix::fs::{AtFlags, CWD, linkat};
+use serde::de::DeserializeOwned;
 use sha2::{Digest as _, Sha256};
 use tempfile::Builder;
 
@@ -114,21 +115,43 @@ pub fn dash_as_stdin(path: &Path) -> &Path {
     }
 }
 
-/// Reads a file, or standard input for `-`.
+/// Reads a file, or standard input for `-`, of at most [`text_file::FILE_BYTES_MAX`].
 pub fn read_bytes(path: &Path) -> Result<Vec<u8>, Failure> {
-    fs::read(dash_as_stdin(path)).map_err(|error| Failure::file("read", path, &error))
+    read_at_most(path, text_file::FILE_BYTES_MAX)
 }
 
-/// Reads a file, and fails if it is longer than `bytes_max`.
+/// Like [`read_bytes`], for a kind of file with a limit of its own.
 pub fn read_at_most(path: &Path, bytes_max: u64) -> Result<Vec<u8>, Failure> {
-    let mut bytes = Vec::new();
-    let read =
-        File::open(dash_as_stdin(path)).and_then(|file| file.take(bytes_max + 1).read_to_end(&mut bytes));
-    if read.map_err(|error| Failure::file("read", path, &error))? as u64 > bytes_max {
-        let path = path.display();
-        return Err(Failure::usage(format!("{path} is longer than {bytes_max} bytes")));
-    }
-    Ok(bytes)
+    text_file::read_at_most(dash_as_stdin(path), bytes_max).map_err(|error| {
+        match error.kind() == io::ErrorKind::FileTooLarge {
+            true => Failure::usage(format!("{} is longer than {bytes_max} bytes", path.display())),
+            false => Failure::file("read", path, &error),
+        }
+    })
+}
+
+/// Reads a TOML file. An error names its line, and never quotes it.
+pub fn read_toml<T: DeserializeOwned>(path: &Path) -> Result<T, Failure> {
+    let text = read(path)?;
+    toml::from_str(&text).map_err(|error| Failure::file("read", path, &toml_problem(&text, &error)))
+}
+
+/// Describes an error in TOML. Its own display would quote the line.
+pub(crate) fn toml_problem(text: &str, error: &toml::de::Error) -> String {
+    // A missing key has an empty span at the start.
+    let Some(span) = error.span().filter(|span| span.end > 0) else {
+        return error.message().to_owned();
+    };
+    let line = text
+        .bytes()
+        .take(span.start)
+        .filter(|byte| *byte == b'\n')
+        .count()
+        + 1;
+    format!(
+        "line {line}: {}",
+        text_file::explain(text, span.start, error.message())
+    )
 }
 
 /// Reads a 32-byte secret that is stored raw, as hex or as base64.
@@ -201,6 +224,7 @@ pub fn digest_of(path: &Path) -> Result<[u8; 32], Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::io::Read as _;
 
     #[test]
     fn a_certificate_file_with_a_private_key_is_rejected() {

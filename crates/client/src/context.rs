@@ -48,9 +48,9 @@ impl Pem {
     ) -> Result<Contents, ClientError> {
         let parsed = match self {
             Pem::Bytes(bytes) => parse(bytes),
-            Pem::Path(path) => parse(&std::fs::read(path).map_err(|error| {
-                ClientError::bad_context(format!("cannot read {}: {error}", self.name(what)))
-            })?),
+            Pem::Path(path) => parse(&text_file::read_at_most(path, text_file::FILE_BYTES_MAX).map_err(
+                |error| ClientError::bad_context(format!("cannot read {}: {error}", self.name(what))),
+            )?),
         };
         parsed.map_err(|problem| ClientError::bad_context(format!("{} {problem}", self.name(what))))
     }

@@ -1,11 +1,52 @@
 //! Undoes what editors and shells do to a text file that a user supplies, such as a configuration, a token or
 //! a certificate: byte order marks, UTF-16 and line endings.
 
-use std::io;
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::path::Path;
+
+/// The most bytes of a file that is read whole, unless its kind has a limit of its own. It keeps a disk image that is
+/// named by mistake from filling the memory.
+pub const FILE_BYTES_MAX: u64 = 64 << 20;
 
 const BOM: &[u8] = "\u{feff}".as_bytes();
 /// A byte that never occurs in UTF-8.
 const INVALID: u8 = 0xff;
+
+/// Reads a whole file. A longer one fails with [`io::ErrorKind::FileTooLarge`], and is not read unless it is a stream.
+pub fn read_at_most(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
+    let file = File::open(path)?;
+    let size = file.metadata()?.len();
+    let mut bytes = Vec::new();
+    if size <= bytes_max {
+        file.take(bytes_max + 1).read_to_end(&mut bytes)?;
+    }
+    if size.max(bytes.len() as u64) > bytes_max {
+        let problem = format!("it is longer than {bytes_max} bytes");
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, problem));
+    }
+    Ok(bytes)
+}
+
+/// Reads and [decodes](decode) a file of at most [`FILE_BYTES_MAX`].
+pub fn read(path: &Path) -> io::Result<String> {
+    decode(&read_at_most(path, FILE_BYTES_MAX)?)
+}
+
+/// Returns a parser's message about the byte at `offset`. If that line has a space that looks like a plain one, as text
+/// that is copied from a page often does, it names that too.
+pub fn explain(text: &str, offset: usize, message: &str) -> String {
+    let number = text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
+    let line = text.split('\n').nth(number).unwrap_or_default();
+    let is_disguised = |c: char| !c.is_ascii() && (c.is_whitespace() || c == '\u{200b}');
+    match line.chars().position(is_disguised) {
+        Some(at) => format!(
+            "{message}; column {} has a no-break or other special space",
+            at + 1
+        ),
+        None => message.to_owned(),
+    }
+}
 
 /// Converts UTF-16 to UTF-8, removes byte order marks and turns line endings into line feeds. Invalid text
 /// stays invalid. The result is the only copy that is made, so a caller can zeroize it.
@@ -61,6 +102,23 @@ fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_endless_file_is_refused_at_its_limit() {
+        let refusal = read_at_most(Path::new("/dev/zero"), 10).unwrap_err();
+        assert_eq!(refusal.to_string(), "it is longer than 10 bytes");
+        assert_eq!(read_at_most(Path::new("/dev/null"), 0).unwrap(), []);
+    }
+
+    #[test]
+    fn only_a_special_space_in_the_line_of_the_error_is_named() {
+        let text = "a = 1\nk\u{f6}ln\u{a0}= 2\n";
+        assert_eq!(explain(text, 0, "bad"), "bad");
+        assert_eq!(
+            explain(text, 6, "bad"),
+            "bad; column 5 has a no-break or other special space"
+        );
+    }
 
     #[test]
     fn every_way_to_save_a_file_gives_the_same_text() {

@@ -46,7 +46,7 @@ impl ConfigError {
         let line = 1 + text.bytes().take(start).filter(|byte| *byte == b'\n').count();
         Self::Syntax {
             line,
-            problem: error.message().to_owned(),
+            problem: eunoe_types::text_file::explain(text, start, error.message()),
         }
     }
 }

@@ -163,8 +163,7 @@ pub struct LogConfig {
 }
 
 fn read_text(path: &Path) -> Result<String, ConfigError> {
-    let text = std::fs::read(path).and_then(|bytes| eunoe_types::text_file::decode(&bytes));
-    text.map_err(|source| ConfigError::Read {
+    eunoe_types::text_file::read(path).map_err(|source| ConfigError::Read {
         path: path.to_owned(),
         source,
     })

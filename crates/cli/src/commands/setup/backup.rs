@@ -17,10 +17,7 @@ struct File {
 
 /// Reads the table. `eunoed check-config` checks its values, because they name files on the node's machine.
 pub(super) fn read(path: &Path, is_recommended: bool) -> Result<Table, Failure> {
-    let file = toml::from_str::<File>(&files::read(path)?);
-    let mut table = file
-        .map_err(|error| Failure::file("read", path, &error.message()))?
-        .backup;
+    let mut table = files::read_toml::<File>(path)?.backup;
     if !table.contains_key("site") || table.contains_key("directory") == table.contains_key("s3") {
         return Err(Failure::usage(format!(
             "[backup] in {} needs `site`, and either `directory` or [backup.s3]",

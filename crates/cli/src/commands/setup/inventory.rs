@@ -99,9 +99,7 @@ impl Inventory {
     }
 
     pub(super) fn read(dir: &Path) -> Result<Self, Failure> {
-        let path = dir.join(FILE);
-        let parsed = toml::from_str::<Self>(&files::read(&path)?);
-        parsed.map_err(|error| Failure::file("read", &path, &error.message()))
+        files::read_toml(&dir.join(FILE))
     }
 
     pub(super) fn write(&self, dir: &Path) -> Result<(), Failure> {

@@ -49,7 +49,7 @@ impl Plan {
                 "{dir} has no {FILE}: run `eunoe setup restore` first"
             )));
         }
-        toml::from_str(&files::read(&path)?).map_err(|error| Failure::file("read", &path, &error.message()))
+        files::read_toml(&path)
     }
 
     fn write(&self, dir: &Path) -> Result<(), Failure> {
@@ -89,7 +89,7 @@ fn write_toml(path: &Path, content: &impl Serialize) -> Result<(), Failure> {
 }
 
 fn read_table(path: &Path) -> Result<Table, Failure> {
-    toml::from_str(&files::read(path)?).map_err(|error| Failure::file("read", path, &error.message()))
+    files::read_toml(path)
 }
 
 /// Returns the settings of an old node that apply to every node.

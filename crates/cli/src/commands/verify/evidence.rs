@@ -1,8 +1,7 @@
 //! `eunoe verify evidence`: verifies the proofs of an evidence pack, and that the pack shows what they prove.
 
 use std::collections::BTreeSet;
-use std::fs::File;
-use std::io::Read as _;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -22,7 +21,8 @@ use eunoe_views::evidence::FORMAT;
 use eunoe_views::page::wording::timestamp;
 use serde_json::{Map, Value, json};
 
-const PACK_BYTES_MAX: u64 = 48 * 1024 * 1024;
+/// As much as the residency report in it.
+const PACK_BYTES_MAX: u64 = 2 << 30;
 
 /// What a pack cannot prove.
 const NOT_PROVED: [&str; 5] = [
@@ -94,11 +94,12 @@ pub(crate) fn run(global: &Global, arguments: VerifyEvidenceArgs) -> Result<(), 
 }
 
 fn read(path: &Path) -> Result<Value, Failure> {
-    let mut bytes = Vec::new();
-    let read = File::open(path).and_then(|file| file.take(PACK_BYTES_MAX + 1).read_to_end(&mut bytes));
-    if read.map_err(|error| Failure::file("read", path, &error))? as u64 > PACK_BYTES_MAX {
-        return Err(unproved("pack", &"an evidence pack must not exceed 48 MiB"));
-    }
+    let bytes = text_file::read_at_most(path, PACK_BYTES_MAX).map_err(|error| {
+        match error.kind() == ErrorKind::FileTooLarge {
+            true => unproved("pack", &"an evidence pack must not exceed 2 GiB"),
+            false => Failure::file("read", path, &error),
+        }
+    })?;
     let pack: Value = serde_json::from_slice(&text_file::normalize(&bytes)).map_err(|error| {
         let hint = "only the JSON form has proofs, which `eunoe evidence -o pack.json` writes";
         unproved("pack", &format!("not JSON ({error}); {hint}"))
@@ -290,7 +291,10 @@ mod tests {
             std::fs::write(&path, content).unwrap();
             assert_eq!(read(&path).unwrap_err().exit_code(), 3, "{content}");
         }
-        File::create(&path).unwrap().set_len(PACK_BYTES_MAX + 1).unwrap();
-        assert!(read(&path).unwrap_err().to_string().contains("48 MiB"));
+        std::fs::File::create(&path)
+            .unwrap()
+            .set_len(PACK_BYTES_MAX + 1)
+            .unwrap();
+        assert!(read(&path).unwrap_err().to_string().contains("2 GiB"));
     }
 }

@@ -13,6 +13,7 @@ use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::files::{self, Access};
 use eunoe_evidence::merkle::Hash;
 use eunoe_evidence::{Alarm, Checkpoint, MONITOR_TREES_MAX, Problem, SignedCheckpoint};
+use eunoe_types::text_file;
 use serde_json::{Value, json};
 
 use super::alarm::{AlarmId, StoredAlarm};
@@ -275,12 +276,17 @@ fn tree(line: &str) -> Option<Checkpoint> {
     Checkpoint::parse(&(line.replace(' ', "\n") + "\n")).ok()
 }
 
+/// The most bytes of a file of the state, which grows with the log.
+const STATE_BYTES_MAX: u64 = 16 << 30;
+
 /// Parses the lines of a file. A missing file has no lines.
 fn lines<T>(path: &Path, read: fn(&str) -> Option<T>) -> Result<Vec<T>, Failure> {
     if !path.exists() {
         return Ok(Vec::new());
     }
-    let text = files::read(path)?;
+    let bytes = files::read_at_most(path, STATE_BYTES_MAX)?;
+    let text = text_file::decode(&bytes).map_err(|error| Failure::file("read", path, &error))?;
+    drop(bytes);
     let read = (1..).zip(text.lines()).map(|(number, line)| {
         read(line).ok_or_else(|| Failure::file("use", path, &format!("line {number} is damaged")))
     });

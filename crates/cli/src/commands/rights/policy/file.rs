@@ -172,7 +172,10 @@ fn syntax_problem(text: &str, error: &toml::de::Error) -> Problem {
     Problem {
         offset,
         key: key.unwrap_or("syntax").to_owned(),
-        message: format!("invalid TOML: {}", error.message()),
+        message: format!(
+            "invalid TOML: {}",
+            eunoe_types::text_file::explain(text, offset, error.message())
+        ),
     }
 }
 
