@@ -200,7 +200,7 @@ impl Value {
             Self::Notice => (No(NO_TEXT), No(NO_TEXT), Person, every, No(UNCHANGED), No(REPEAT)),
             Self::Decision => (
                 No(EVIDENCE), No(EVIDENCE), Person, every, control,
-                No("record consents, withdrawals and objections in the target before the import"),
+                No("run `eunoe consent import` and record objections in the target, before the import"),
             ),
             Self::Restriction => (No(NO_TEXT), No(NO_TEXT), Person, every, control, No(REPEAT)),
             Self::Case => (No(EVIDENCE), No(EVIDENCE), Person, every, control, No("close them in the source")),

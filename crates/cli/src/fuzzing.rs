@@ -29,5 +29,6 @@ pub const READERS: &[Reader] = &[
     ("zendesk", |file| fuzzing::is_good(file, "zendesk")),
     ("whatsapp", |file| fuzzing::is_good(file, "whatsapp")),
     ("csv", |file| fuzzing::is_good(file, "csv")),
+    ("consents", fuzzing::is_consents),
     ("time", fuzzing::is_time),
 ];

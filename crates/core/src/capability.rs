@@ -199,6 +199,8 @@ capabilities! {
         DetailedEvents,
         /// Tokens can be revoked in one tenant.
         TenantRevocations,
+        /// A decision can be marked as imported.
+        ImportedConsents,
     }
 }
 

@@ -1,12 +1,14 @@
 //! Fuzzing entry points for import files.
 
+use std::cmp::Reverse;
+
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::output::Output;
 use eunoe_types::fuzzing::{Bytes, text};
 use indicatif::ProgressBar;
 
 use crate::chat::Chat;
-use crate::formats::Selection;
+use crate::formats::{Selection, decisions};
 use crate::input::Passes;
 use crate::place::Place;
 use crate::settings::{Format, ReadOptions, Settings};
@@ -48,6 +50,20 @@ fn check(chat: &Chat) {
         assert_eq!(turn.time.is_some(), chat.has_times());
         assert!(chat.closed_at.is_none() || turn.time <= chat.closed_at);
     }
+}
+
+/// Reads a file of consents. An import relies on each person's newest decision for a purpose coming first.
+pub fn is_consents(file: &Bytes) -> bool {
+    let settings = Settings::new(ReadOptions::default());
+    let Ok(read) = decisions::read(&Passes::of_bytes(file.to_vec()), settings, &[]) else {
+        return false;
+    };
+    let order = read.lines.iter().map(|line| {
+        let decision = &line.decision;
+        (&decision.subject, &decision.purpose, Reverse(line.time))
+    });
+    assert!(order.is_sorted());
+    true
 }
 
 /// Reads a time in a zone that changes its clocks.

@@ -4,6 +4,7 @@
 
 mod batch;
 mod chat;
+pub mod consents;
 mod creator;
 mod decode;
 mod ending;

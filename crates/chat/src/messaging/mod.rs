@@ -39,7 +39,7 @@ pub use crate::storage::naming::{ConversationName, Person};
 pub use conversations::{ConversationView, DeskView};
 pub use create::NewConversation;
 pub use eunoe_core::data::MessageRef;
-pub use origin::OriginFile;
+pub use origin::{OriginFile, is_erased_origin};
 pub use own_writes::OwnWriter;
 pub use own_writes::agent::NamedAgent;
 pub use read::{MessagePage, PageRequest, PageStart};

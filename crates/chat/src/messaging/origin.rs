@@ -1,4 +1,4 @@
-//! Remembers which conversation each record of an import file became, so that importing the file again does
+//! Remembers which conversation or person each record of an import file became, so that importing the file again does
 //! not bring back what was erased. Only a keyed hash of the origin is stored.
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
@@ -18,7 +18,14 @@ use crate::storage::value_names::hash;
 /// The most erasures of a tenant that are searched for one that an import could undo.
 const ERASURES_MAX: usize = 1_000;
 
-/// The file of an imported conversation.
+const ORIGIN_ERASED: &str = "ORIGIN_ERASED";
+
+/// Whether an error states that what an origin became has been erased.
+pub fn is_erased_origin(error: &ApiError) -> bool {
+    error.reason == ORIGIN_ERASED
+}
+
+/// The file of an imported conversation or consent.
 #[derive(Clone)]
 pub struct OriginFile {
     /// Identifies it.
@@ -35,7 +42,7 @@ impl ChatService {
 
     /// Returns the name of the record for an origin that must be stored. Fails if the origin's conversation
     /// is erased.
-    pub(super) async fn new_origin(&self, tenant: &Tenant, origin: &[u8]) -> ApiResult<Option<RecordName>> {
+    pub async fn new_origin(&self, tenant: &Tenant, origin: &[u8]) -> ApiResult<Option<RecordName>> {
         let records = self.context.records();
         if origin.is_empty() || !records.are_supported().await? {
             return Ok(None);
@@ -65,13 +72,13 @@ impl ChatService {
         let message = "a conversation was imported from this origin and has since been erased";
         Err(ApiError {
             field: Some("origin".into()),
-            ..ApiError::precondition("ORIGIN_ERASED", message)
+            ..ApiError::precondition(ORIGIN_ERASED, message)
         })
     }
 
     /// Records in the control group since when a file is known. Fails if data was lost after that, because the lost origins
     /// and messages would have kept erased people out.
-    pub(super) async fn check_file(&self, tenant: &Tenant, file: &OriginFile) -> ApiResult<()> {
+    pub async fn check_file(&self, tenant: &Tenant, file: &OriginFile) -> ApiResult<()> {
         let records = self.context.records();
         let groups = &self.context.groups;
         let kid = tenant.key().kid();
@@ -141,15 +148,10 @@ impl ChatService {
     }
 
     /// Stores the record that [`new_origin`](Self::new_origin) named.
-    pub(super) async fn store_origin(
-        &self,
-        tenant: Kid,
-        name: Option<RecordName>,
-        id: &ConversationId,
-    ) -> ApiResult<()> {
+    pub async fn store_origin(&self, tenant: Kid, name: Option<RecordName>, became: Kid) -> ApiResult<()> {
         let Some(name) = name else { return Ok(()) };
         let line = ImportedLine {
-            conversation: id.0.to_vec().into(),
+            conversation: became.0.to_vec().into(),
         };
         let write = self
             .context

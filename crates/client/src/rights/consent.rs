@@ -21,5 +21,8 @@ calls! {
         /// Returns a person's current decisions and one page of their history. See also
         /// [`Self::consent_pages`].
         list_consents(ListConsentsRequest) -> ListConsentsResponse;
+        /// Stores consents and withdrawals from another system with their original times (role dpo). None overrides a
+        /// later decision. Idempotent.
+        import_consents(ImportConsentsRequest) -> ImportConsentsResponse;
     }
 }

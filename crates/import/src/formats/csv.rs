@@ -18,24 +18,24 @@ use crate::records::RECORD_BYTES_MAX;
 use crate::settings::{Column, Settings};
 use crate::times::Written;
 
-const DELIMITERS: [u8; 4] = *b",;\t|";
+pub(super) const DELIMITERS: [u8; 4] = *b",;\t|";
 /// The header is among this many rows.
-const HEADER_ROWS_MAX: usize = 50;
+pub(super) const HEADER_ROWS_MAX: usize = 50;
 /// Follows the file. The parser accepts a quote that is never closed, but this then ends up inside a cell.
 const END: &str = "\n\0\n";
 const ONE_CONVERSATION: &str = "is not a column, so all rows form one conversation; see --columns";
 
 /// The rows of a stream whose lines end with LF.
-struct Table {
+pub(super) struct Table {
     reader: Reader<Take<Box<dyn Read>>>,
     record: ByteRecord,
     encoding: Encoding,
 }
 
-struct Row {
-    place: Place,
-    cells: Vec<String>,
-    source: Decoded,
+pub(super) struct Row {
+    pub(super) place: Place,
+    pub(super) cells: Vec<String>,
+    pub(super) source: Decoded,
 }
 
 struct Header {
@@ -57,7 +57,7 @@ pub(super) fn recognises(head: &[u8], encoding: Encoding) -> bool {
 }
 
 impl Table {
-    fn new(reader: Box<dyn Read>, delimiter: u8, encoding: Encoding) -> Self {
+    pub(super) fn new(reader: Box<dyn Read>, delimiter: u8, encoding: Encoding) -> Self {
         let reader: Box<dyn Read> = Box::new(reader.chain(END.as_bytes()));
         let mut builder = ReaderBuilder::new();
         builder.delimiter(delimiter).has_headers(false).flexible(true);
@@ -69,7 +69,7 @@ impl Table {
     }
 
     /// Returns the next row that is not blank.
-    fn next(&mut self) -> io::Result<Option<Row>> {
+    pub(super) fn next(&mut self) -> io::Result<Option<Row>> {
         loop {
             self.reader.get_mut().set_limit(RECORD_BYTES_MAX as u64);
             let line = self.reader.position().line();
@@ -286,7 +286,7 @@ impl Cells<'_> {
 }
 
 /// Reads a reference, which a spreadsheet or a data frame may have turned into a floating-point number.
-fn reference(cell: &str, field: &str) -> Result<String, Malformed> {
+pub(super) fn reference(cell: &str, field: &str) -> Result<String, Malformed> {
     let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     let cell = cell.trim();
     if cell.to_ascii_lowercase().contains("e+") && cell.replace(',', ".").parse::<f64>().is_ok() {

@@ -3,6 +3,7 @@
 mod chatwoot;
 mod columns;
 mod csv;
+pub(crate) mod decisions;
 mod desk;
 mod detect;
 mod elements;

@@ -29,7 +29,7 @@ use super::repeat::Repeat;
 use super::waiting::Queued;
 
 /// Maximum bytes of a front end's own evidence.
-const EVIDENCE_BYTES_MAX: usize = 1_024;
+pub(super) const EVIDENCE_BYTES_MAX: usize = 1_024;
 /// Maximum purpose keys of one purpose that holds and restrictions keep from being erased.
 const RETIRED_KEYS_MAX: usize = 32;
 
@@ -83,7 +83,7 @@ pub(super) fn check_retired_keys(family: &Family, purpose: &str) -> ApiResult<()
 }
 
 /// An anonymous browser may be shared, and must not reverse what its person has decided.
-fn check_not_reversed_by_visitor(family: &Family, purpose: &str) -> ApiResult<()> {
+pub(super) fn check_not_reversed_by_visitor(family: &Family, purpose: &str) -> ApiResult<()> {
     let own = family.first();
     if own.status.person.is_empty() || !permit::blocks(own.state(purpose)) {
         return Ok(());

@@ -43,6 +43,8 @@ pub(super) struct Family {
     /// Never empty. The first is the key that the caller named.
     pub(super) members: Vec<Member>,
     pub(super) batch: WriteRecords,
+    /// Whether recipients are notified of the changes.
+    pub(super) is_news_to_recipients: bool,
 }
 
 impl Member {
@@ -317,6 +319,7 @@ impl RightsService {
             tenant,
             members,
             batch,
+            is_news_to_recipients: true,
         })
     }
 
@@ -405,6 +408,9 @@ impl RightsService {
                     .writes
                     .push(self.job_write(tenant, member.kid, |job| job.urgent |= urgent)?);
             }
+        }
+        if !family.is_news_to_recipients {
+            return Ok(batch);
         }
         let changes = family.members.iter().map(|it| (it.kid, &it.stored, &it.status));
         batch.writes.extend(

@@ -15,6 +15,7 @@ pub mod export;
 pub(crate) mod family;
 mod fenced_tenant;
 pub(crate) mod holds;
+mod import;
 pub(crate) mod inventory;
 pub(crate) mod jobs;
 mod latest;

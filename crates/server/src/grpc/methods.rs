@@ -147,6 +147,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("StartConversation", SELF_SERVICE, Refusals, Other),
             ("WithdrawConsent", ERASERS, ByEffect, Other),
             ("ListConsents", ERASERS, ByDpo, Personal),
+            ("ImportConsents", RULE_WRITERS, Always, Other),
         ],
     ),
     (

@@ -284,6 +284,7 @@ service! {
         start_conversation(StartConversationRequest) -> StartConversationResponse = start(caller, body);
         withdraw_consent(WithdrawConsentRequest.subject, accessor) -> WithdrawConsentResponse;
         list_consents(ListConsentsRequest.subject) -> ListConsentsResponse;
+        import_consents(ImportConsentsRequest, accessor) -> ImportConsentsResponse;
     }
 }
 

@@ -180,6 +180,7 @@ pub(super) fn decision(decision: &PurposeDecision) -> Value {
         evidence,
         case_id,
         paused,
+        imported,
     } = decision;
     present(json!({
         "purpose": purpose,
@@ -190,6 +191,7 @@ pub(super) fn decision(decision: &PurposeDecision) -> Value {
         "method": name_value(*method, ConsentMethod::as_str_name, "CONSENT_METHOD_"),
         "evidence": evidence,
         "paused": paused.then_some(true),
+        "imported": imported.then_some(true),
         "case_id": case_id,
     }))
 }

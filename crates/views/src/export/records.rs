@@ -44,6 +44,7 @@ pub(super) fn decision(l: Language, decision: &PurposeDecision) -> Markup {
         case_id,
         // Only in data.jsonl.
         paused: _,
+        imported,
     } = decision;
     let state = html! { (l.text(PurposeState::try_from(*state).unwrap_or_default().as_str_name())) };
     let notice = html! { @if !notice.is_empty() { (l.with("version", &[inline(notice), html! { (notice_version) }])) } };
@@ -55,6 +56,10 @@ pub(super) fn decision(l: Language, decision: &PurposeDecision) -> Markup {
         ),
         (l.text("notice"), notice),
         (l.text("evidence"), block(evidence)),
+        (
+            l.text("recorded_in"),
+            html! { @if *imported { (l.text("earlier_system")) } },
+        ),
         (l.text("request_number"), inline(case_id)),
     ];
     card(l.with("purpose_state", &[inline(purpose), state]), &rows)

@@ -37,6 +37,8 @@ pub(crate) fn upload(tenant: &Tenant<'_>, chat: &str, bytes: usize) -> String {
 pub(crate) async fn assert_only_growth_is_refused(shop: &Tenant<'_>, reason: &str) {
     shop.assert_refused_everywhere("append --ref anna --from visitor --text more", reason)
         .await;
+    let consents =
+        "subject,purpose,state,time,notice,method\ncleo,marketing,consented,2020-01-01T00:00:00Z,chat,form";
     for line in [
         "conversation create --ref cleo --visitor cleo",
         "append --ref anna --from agent --author cleo --text more",
@@ -46,6 +48,7 @@ pub(crate) async fn assert_only_growth_is_refused(shop: &Tenant<'_>, reason: &st
         "conversation update --ref anna --label urgent",
         "notice shown cleo --notice chat",
         "consent give bert --purpose marketing --notice chat --method checkbox",
+        &format!("consent import {}", shop.write("consents.csv", consents)),
         "subject set cleo --purpose support email=cleo@example.org",
         "subject decision cleo --purpose fraud --outcome declined --logic score",
     ] {

@@ -4,6 +4,7 @@ mod answering;
 mod attributes;
 mod cancellation;
 mod consent;
+mod consent_import;
 mod corrections;
 mod deferral;
 mod ending;

@@ -181,7 +181,8 @@ impl ChatService {
             existing = self.existing(&creation.new, &creation.found).await;
         }
         if let Some(id) = existing? {
-            self.store_origin(creation.tenant, creation.origin, &id).await?;
+            self.store_origin(creation.tenant, creation.origin, id.kid())
+                .await?;
             return Ok((self.view_of_existing(tenant_id, caller, &id).await?, false));
         }
         let keys = Box::pin(self.create_keys(tenant_id, &mut creation, &[])).await?;
@@ -383,8 +384,10 @@ impl ChatService {
             .context
             .keys
             .with_fence_barrier(self.execute_after(&id, records, operation, next));
-        let (reply, origin_stored) =
-            tokio::join!(execution, Box::pin(self.store_origin(tenant_kid, origin, &id)));
+        let (reply, origin_stored) = tokio::join!(
+            execution,
+            Box::pin(self.store_origin(tenant_kid, origin, id.kid()))
+        );
         let (reply, next_reply) = reply?;
         let Reply::Created { new: is_new } = reply else {
             return Err(reply_error(&reply));

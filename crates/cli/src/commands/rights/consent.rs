@@ -30,6 +30,8 @@ pub(crate) enum ConsentCommand {
         /// The tenant's reference for the person
         subject: String,
     },
+    /// Import consents and withdrawals from another system, with their original times (role dpo)
+    Import(eunoe_import::consents::ConsentImportArgs),
 }
 
 /// `eunoe consent give`
@@ -91,6 +93,7 @@ pub(crate) async fn run(global: &Global, command: ConsentCommand) -> Result<(), 
         ConsentCommand::Give(arguments) => give(global, arguments).await,
         ConsentCommand::Withdraw(arguments) => withdraw(global, arguments).await,
         ConsentCommand::List { subject } => list(global, subject).await,
+        ConsentCommand::Import(arguments) => eunoe_import::consents::run(global, arguments).await,
     }
 }
 

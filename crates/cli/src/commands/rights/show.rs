@@ -33,6 +33,7 @@ pub(super) fn decision_json(decision: &PurposeDecision) -> Map<String, Value> {
     insert_text(&mut json, "method", method(decision));
     insert_text(&mut json, "evidence", &decision.evidence);
     insert_text(&mut json, "case", &decision.case_id);
+    json.extend(decision.imported.then(|| ("imported".to_owned(), true.into())));
     json.extend(decision.paused.then(|| ("paused".to_owned(), true.into())));
     json
 }
@@ -46,6 +47,9 @@ pub(super) fn decision_text(decision: &PurposeDecision) -> String {
         let version = decision.notice_version;
         let method = spelling(method(decision));
         line.push_str(&format!("  by {method}, notice {notice} version {version}"));
+    }
+    if decision.imported {
+        line.push_str("  imported");
     }
     if decision.paused {
         line.push_str("  paused: the purpose has changed since");

@@ -140,6 +140,24 @@ pub(super) struct Calls {
     pub(super) review: TimeMs,
 }
 
+/// Returns the import of a file with one consent, which is older than anything in a simulation.
+fn old_consent(subject: String, file: &str) -> rights::ImportConsentsRequest {
+    let decision = request!(rights::ImportedDecision {
+        subject,
+        purpose: name(Purpose::Offers),
+        state: rights::PurposeState::Consented.into(),
+        time: Some(timestamp(TimeMs(1_000))),
+        notice: NOTICE.into(),
+        notice_version: 1,
+        method: rights::ConsentMethod::Form.into()
+    });
+    request!(rights::ImportConsentsRequest {
+        decisions: vec![decision],
+        file_id: format!("{file:32}").into_bytes().into(),
+        omits_erased: true
+    })
+}
+
 impl Calls {
     pub(super) async fn put_policy(&self, description: &str) -> ApiResult<()> {
         self.put_policy_with_notice(description, "A notice").await
@@ -222,6 +240,10 @@ impl Calls {
         match op {
             Op::Write(chat) => drop(Box::pin(self.write(chat, &id, &id)).await?),
             Op::Consent(_) => Box::pin(self.consent(subject, front_end)).await?,
+            Op::ImportConsent(_) => {
+                let request = old_consent(subject, &id);
+                Box::pin(service.import_consents(tenant, request, staff)).await?;
+            }
             Op::Start(..) => drop(Box::pin(self.start(who, &id, front_end)).await?),
             Op::Withdraw(_) => {
                 let purpose = name(Purpose::Offers);

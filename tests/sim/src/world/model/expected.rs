@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::erasures::Erasure;
-use super::ops::{By, Chat, Op, Outcome, Purpose, Step};
+use super::ops::{By, Chat, Op, Outcome, Purpose, Step, Who};
 use super::people::{Id, Person};
 use super::waiting::Queued;
 
@@ -79,6 +79,8 @@ pub(super) struct Model {
     pub(super) has_unknown_ends: bool,
     /// Whether a purpose was started again, which replaces the decision that upheld an objection.
     pub(super) has_resumed: bool,
+    /// Whether the purpose that is based on consent has changed since the first version of its notice.
+    pub(super) has_widened: bool,
     /// Whether a reused reference has come to name the visitors of two people, or keys whose decisions count by their
     /// order. The model does not describe what follows.
     pub(super) is_undescribed: bool,
@@ -226,6 +228,22 @@ impl Model {
         }
     }
 
+    /// An old consent undoes no decision, and is left out while an erasure of that reference waits.
+    fn import_consent(&mut self, who: Who, id: Id) {
+        let is_undecided = self
+            .states(id, Purpose::Offers)
+            .iter()
+            .all(|it| *it == State::Open);
+        if is_undecided && self.named(who).iter().all(|it| self.is_in_use(*it)) {
+            let state = if self.has_widened {
+                State::Paused
+            } else {
+                State::Consented
+            };
+            self.change(id, Purpose::Offers, state);
+        }
+    }
+
     fn complete(&mut self, id: Id, purpose: Purpose) {
         let is_refused =
             self.open_objections(id, purpose) > 0 || self.states(id, purpose).contains(&State::Refused);
@@ -281,11 +299,13 @@ impl Model {
                 self.people[person].starts.push(request);
                 self.consent(person);
             }
+            Op::ImportConsent(who) => self.import_consent(who, person),
             Op::Withdraw(who) => self.decide(who, Queued::End(Purpose::Offers)),
             Op::Object(_, Purpose::Support) if by == By::Person => {}
             Op::Object(who, purpose) => self.decide(who, Queued::Objection(purpose, id.to_owned())),
             Op::Review(_) => self.open_case(id, person, None),
             Op::Widen => {
+                self.has_widened = true;
                 let states = self.people.iter_mut().flat_map(|it| &mut it.purposes);
                 states
                     .filter(|it| **it == State::Consented)

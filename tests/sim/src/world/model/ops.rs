@@ -74,6 +74,8 @@ pub(super) enum Op {
     Consent(Who),
     /// Starts a conversation with a consent, under one of two request ids.
     Start(Who, bool),
+    /// Imports a consent to the first version of the notice, which is older than every other decision.
+    ImportConsent(Who),
     Withdraw(Who),
     Object(Who, Purpose),
     Review(Who),
@@ -110,6 +112,7 @@ impl Op {
                 .collect(),
             Self::Link { visitor, person } => vec![visitor, person],
             Self::Consent(who)
+            | Self::ImportConsent(who)
             | Self::Withdraw(who)
             | Self::Object(who, _)
             | Self::Review(who)
@@ -135,7 +138,10 @@ impl Op {
         if let Self::Link { person, .. } = self {
             return vec![person];
         }
-        match matches!(self, Self::Write(_) | Self::Consent(_) | Self::Start(..)) {
+        match matches!(
+            self,
+            Self::Write(_) | Self::Consent(_) | Self::ImportConsent(_) | Self::Start(..)
+        ) {
             true => self.people(),
             false => Vec::new(),
         }
@@ -190,7 +196,7 @@ fn operation(random: &mut SmallRng, favourite: Purpose) -> Op {
         .get(random.random_range(0..8))
         .copied()
         .unwrap_or(favourite);
-    match random.random_range(0..52) {
+    match random.random_range(0..54) {
         0..=6 => Op::Write(Chat {
             who,
             purpose,
@@ -222,6 +228,7 @@ fn operation(random: &mut SmallRng, favourite: Purpose) -> Op {
         38..=40 => Op::Start(who, random.random_ratio(1, 4)),
         41..=42 => Op::Repeat,
         43..=44 => Op::Pull,
+        52..=53 => Op::ImportConsent(who),
         _ => Op::Cancel(number),
     }
 }

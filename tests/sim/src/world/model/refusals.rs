@@ -28,7 +28,9 @@ impl Model {
                     false => self.may_consent(id),
                 }
             }
-            Op::Withdraw(who) | Op::Restrict(who) | Op::Erase(who, _) => is_stored(who),
+            Op::ImportConsent(who) | Op::Withdraw(who) | Op::Restrict(who) | Op::Erase(who, _) => {
+                is_stored(who)
+            }
             Op::Object(who, Purpose::Support) if by == By::Person => {
                 let is_stopped = |id| {
                     self.family(id)

@@ -60,6 +60,7 @@ const METHODS: &[(&str, &str)] = &[
     ("/eunoe.chat.v1.ChatService/AppendAtomically", "platform"),
     (rights!("ConsentService/WithdrawConsent"), "dpo platform subject"),
     (rights!("ConsentService/ListConsents"), "dpo platform subject"),
+    (rights!("ConsentService/ImportConsents"), "dpo"),
     (rights!("SubjectService/GetSubject"), "dpo platform subject"),
     (rights!("SubjectService/ExportSubject"), "platform subject"),
     (rights!("SubjectService/RectifyMessage"), "platform"),

@@ -86,6 +86,7 @@ const TABLE: &[Row] = &[
     ("RecordNoticeShown", "subject", Visitor, [Passes, Passes, Passes, Creates, Creates]),
     ("RecordConsent", "subject", Visitor, [Passes, Passes, Passes, Fails, Fails]),
     ("WithdrawConsent", "subject", Visitor, [Passes, Passes, Passes, Passes, Fails]),
+    ("ImportConsents", "subject", Visitor, [Passes, Passes, Passes, Passes, Creates]),
     ("ListConsents", "subject", Visitor, [Passes, Passes, Passes, Fails, Fails]),
     ("GetSubject", "subject", Visitor, [Passes, Passes, Passes, Fails, Fails]),
     ("DescribeSubject", "subject", Visitor, [Passes, Passes, Passes, Fails, Fails]),

@@ -76,6 +76,7 @@ impl Model {
             Op::Release(_) => self.holds.retain(|(hold, _)| *hold != id),
             Op::Resume(..) => {}
             Op::Write(_)
+            | Op::ImportConsent(_)
             | Op::Start(..)
             | Op::Object(..)
             | Op::Review(_)
