@@ -180,7 +180,8 @@ const BROKEN_FIELDS: &[(&str, &str, &str)] = &[
     (
         "[tls]",
         "[placement]\npolicy = \"EU28\"\n[tls]",
-        "placement.policy must be EU27, EEA or EEA+ADEQUATE(<number of a registered adequacy decision>)",
+        "placement.policy must be EU27, EEA or EEA+ADEQUATE(<number of a registered adequacy decision>), or list \
+         countries of the EEA, as in ONLY(DE,AT)",
     ),
     ("2222\"", "22\"", "members[0].spki_sha256 must be 64 hex digits"),
     (
