@@ -79,11 +79,13 @@ fn with_ends(mut records: Vec<Trusted>) -> Vec<Trusted> {
     records
 }
 
-/// Joins the records of one source that overlap or follow each other.
-fn joined(mut records: Vec<Trusted>) -> Vec<Trusted> {
-    records.sort_by(|one, other| (&one.source, one.from).cmp(&(&other.source, other.from)));
+/// Joins the records of one source and one `group` that overlap or follow each other.
+fn joined<Group: Ord>(mut records: Vec<Trusted>, group: impl Fn(&Trusted) -> Group) -> Vec<Trusted> {
+    records.sort_by_cached_key(|record| (record.source.clone(), group(record), record.from));
     records.dedup_by(|later, earlier| {
-        let continues = later.source == earlier.source && earlier.until.is_none_or(|end| end >= later.from);
+        let continues = later.source == earlier.source
+            && group(later) == group(earlier)
+            && earlier.until.is_none_or(|end| end >= later.from);
         if continues {
             earlier.nodes.append(&mut later.nodes);
             earlier.until = earlier.until.zip(later.until).map(|(one, other)| one.max(other));
@@ -94,6 +96,14 @@ fn joined(mut records: Vec<Trusted>) -> Vec<Trusted> {
 }
 
 impl TrustArgs {
+    /// Returns the periods that reach into the selected one. Each is whole: a node records a source again whenever
+    /// another one changes, and that is neither its start nor its end.
+    fn periods(&self, records: Vec<Trusted>) -> Vec<Trusted> {
+        let mut of_each_node = joined(with_ends(records), |record| record.nodes.clone());
+        of_each_node.retain(|record| self.selects(record));
+        joined(of_each_node, |_| ())
+    }
+
     fn selects(&self, record: &Trusted) -> bool {
         let roles = record.source.values.get("roles").map_or("", String::as_str);
         let has_ended = |since| record.until.is_some_and(|end| end.as_millisecond() <= since);
@@ -173,9 +183,7 @@ pub(super) async fn print(global: &Global, client: &Client, args: TrustArgs) -> 
     for warning in gaps(&records, args.period.since.as_ref().map(millis)) {
         output::warn(global.output, &warning);
     }
-    let mut records = with_ends(records);
-    records.retain(|record| args.selects(record));
-    for trusted in joined(records) {
+    for trusted in args.periods(records) {
         output::result(global.output, &as_json(&trusted), || as_text(&trusted))?;
     }
     Ok(())
@@ -215,7 +223,7 @@ mod tests {
         records
     }
 
-    fn answer(role: Role, since: u8, until: u8) -> Vec<(String, Vec<u64>)> {
+    fn periods(role: Role, since: u8, until: u8) -> Vec<Trusted> {
         let args = TrustArgs {
             issuing: Some(role),
             period: Period {
@@ -223,9 +231,11 @@ mod tests {
                 until: day(until).parse().ok(),
             },
         };
-        let mut records = with_ends(records());
-        records.retain(|record| args.selects(record));
-        let rows = joined(records).into_iter();
+        args.periods(records())
+    }
+
+    fn answer(role: Role, since: u8, until: u8) -> Vec<(String, Vec<u64>)> {
+        let rows = periods(role, since, until).into_iter();
         rows.map(|it| (it.source.id, Vec::from_iter(it.nodes))).collect()
     }
 
@@ -237,6 +247,15 @@ mod tests {
         assert_eq!(answer(Role::Dpo, 7, 8), [partner(&[1, 2]), staff.clone()]);
         assert_eq!(answer(Role::Dpo, 9, 20), [partner(&[2]), staff]);
         assert_eq!(answer(Role::Operator, 1, 20), []);
+    }
+
+    #[test]
+    fn a_change_of_another_source_neither_starts_nor_ends_a_period() {
+        for (since, until) in [(3, 4), (7, 8)] {
+            let staff = periods(Role::Dpo, since, until).pop().unwrap();
+            assert_eq!(staff.source.id, "staff");
+            assert_eq!((staff.from, staff.until), (day(1).parse().unwrap(), None));
+        }
     }
 
     #[test]
