@@ -13,7 +13,7 @@ impl PolicyGate {
         Ok(self.context.keys.known_tenant(tenant)?.map(|it| it.key().kid()))
     }
 
-    /// Returns the key for a new event about a person, if this node has them. A waiting erasure can be cancelled, so its
+    /// Returns the key for the pseudonym of a caller, if this node has them. A waiting erasure can be cancelled, so its
     /// key still counts.
     pub fn event_key(&self, tenant: &TenantId, subject: &str) -> ApiResult<Option<EventKey>> {
         let Some(tenant) = self.context.keys.known_tenant(tenant)? else {
@@ -23,6 +23,17 @@ impl PolicyGate {
             Some(kid) => self.context.keys.event_key(*kid),
             None => Ok(None),
         }
+    }
+
+    /// Returns the keys for a new event about a person: those of all their spellings and linked visitors, because a call
+    /// about the person acts on them too. Like [`event_key`](Self::event_key), it includes waiting ones.
+    pub fn keys_to_tag(&self, tenant: &TenantId, subject: &str) -> ApiResult<Vec<EventKey>> {
+        let Some(tenant) = self.context.keys.known_tenant(tenant)? else {
+            return Ok(Vec::new());
+        };
+        let owned = self.resolve(&tenant, subject, Reach::Owned)?.all();
+        let keys = owned.into_iter().map(|kid| self.context.keys.event_key(kid));
+        keys.filter_map(Result::transpose).collect()
     }
 
     /// Returns the keys that find a person's events, in one tenant or with `None` in all.
@@ -37,18 +48,20 @@ impl PolicyGate {
             let Some(tenant) = self.context.keys.known_tenant(&id)? else {
                 continue;
             };
-            let linked = self.resolve(&tenant, subject, Reach::Linked)?;
-            for kid in linked.without_waiting(Waiting::NotServed) {
+            let owned = self.resolve(&tenant, subject, Reach::Owned)?;
+            for kid in owned.without_waiting(Waiting::NotServed) {
                 keys.extend(self.context.keys.event_key(kid)?);
             }
         }
         Ok(keys)
     }
 
-    /// Like [`event_key`](Self::event_key), in one tenant or with `None` in each.
-    pub async fn event_keys_in(&self, scope: Option<&TenantId>, subject: &str) -> ApiResult<Vec<EventKey>> {
-        let tenants = self.tenants_in(scope).await?;
-        let keys = tenants.iter().map(|tenant| self.event_key(tenant, subject));
-        keys.filter_map(Result::transpose).collect()
+    /// Like [`keys_to_tag`](Self::keys_to_tag), in one tenant or with `None` in each.
+    pub async fn keys_to_tag_in(&self, scope: Option<&TenantId>, subject: &str) -> ApiResult<Vec<EventKey>> {
+        let mut keys = Vec::new();
+        for tenant in self.tenants_in(scope).await? {
+            keys.extend(self.keys_to_tag(&tenant, subject)?);
+        }
+        Ok(keys)
     }
 }

@@ -123,7 +123,20 @@ impl ErasureService {
         &self,
         tenant_id: &TenantId,
         caller: &Caller,
+        request: ErasureRequest,
+    ) -> ApiResult<ErasureResponse> {
+        self.erase_and_tell_id(tenant_id, caller, request, &mut None)
+            .await
+    }
+
+    /// Like [`erase`](Self::erase), and sets `resolved` to the erasure's id as soon as that is known. A call can fail
+    /// and still have an effect, as when a legal hold defers the erasure.
+    pub async fn erase_and_tell_id(
+        &self,
+        tenant_id: &TenantId,
+        caller: &Caller,
         mut request: ErasureRequest,
+        resolved: &mut Option<ErasureId>,
     ) -> ApiResult<ErasureResponse> {
         let started = Instant::now();
         self.context.quota.take(tenant_id, 1)?;
@@ -134,6 +147,7 @@ impl ErasureService {
             current,
             ..Box::pin(self.order(&tenant, tenant_id, caller, &mut request)).await?
         };
+        *resolved = Some(order.request.id);
         let target = order.request.target;
         let opening = self.commitment_opening(&tenant, &request.target, target)?;
         // Release the keys first: waiting for a quorum may take a long time.
@@ -154,6 +168,7 @@ impl ErasureService {
         };
         match reply {
             Reply::Erasure { id, created } => {
+                *resolved = Some(id);
                 let view = self
                     .confirm_fence(&id, created && order.cause == Cause::Request, started)
                     .await?;

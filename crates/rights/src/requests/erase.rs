@@ -5,19 +5,21 @@ use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
 use eunoe_proto::rights::{CaseStep, CaseStepKind};
-use eunoe_types::TenantId;
+use eunoe_types::{ErasureId, TenantId};
 
 use super::RequestService;
 use crate::erasure::request::{ErasureRequest, ErasureResponse, ErasureTarget};
 
 impl RequestService {
-    /// Requests the erasure of a case's person, whose identity must be confirmed.
+    /// Requests the erasure of a case's person, whose identity must be confirmed. It sets `resolved` as
+    /// [`erase_and_tell_id`](crate::erasure::ErasureService::erase_and_tell_id) does.
     pub async fn erase_for_case(
         &self,
         tenant: &TenantId,
         caller: &Caller,
         request: ErasureRequest,
         case_id: &str,
+        resolved: &mut Option<ErasureId>,
     ) -> ApiResult<ErasureResponse> {
         let ErasureTarget::Subject(reference) = &request.target else {
             return Err(ApiError::invalid(
@@ -42,7 +44,7 @@ impl RequestService {
                 "nothing is stored about this person, so there is nothing to erase; check the reference";
             return Err(ApiError::precondition("NOTHING_STORED", message));
         }
-        let response = Box::pin(self.erasure.erase(tenant, caller, request)).await?;
+        let response = Box::pin(self.erasure.erase_and_tell_id(tenant, caller, request, resolved)).await?;
         if !response.created {
             // An earlier release may have started it without a step.
             let step = CaseStep {

@@ -7,6 +7,7 @@ use eunoe_proto::record::AuditEvent;
 use eunoe_types::TimeMs;
 use tokio::time::Instant;
 
+use super::action;
 use super::event::{Credential, Event};
 use super::rate::Rate;
 
@@ -41,7 +42,7 @@ impl Counters {
             if kinds >= limit && !self.counts.contains_key(&event) {
                 let ending = (event.ending.0, "");
                 event = Event {
-                    action: "Various",
+                    action: action::VARIOUS,
                     ending,
                     credential,
                     ..Event::default()

@@ -94,6 +94,9 @@ pub(super) enum ObjectId {
 /// What a call is about: a kind and an id.
 pub(super) type Object = (&'static str, ObjectId);
 
+/// The reason of a call that names a tenant for which its credential may not act.
+pub(crate) const FOREIGN_TENANT: &str = "TENANT";
+
 /// How a call ended, with the reason of its error.
 pub(super) type Ending = (AuditOutcome, &'static str);
 

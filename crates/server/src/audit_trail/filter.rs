@@ -11,7 +11,9 @@ use eunoe_proto::audit::ListAuditEventsRequest;
 use eunoe_proto::record::AuditEvent;
 use eunoe_types::{Kid, Retry, TenantId, TimeMs, limits};
 
-use super::{Trail, trust};
+use super::event::FOREIGN_TENANT;
+use super::message::ACCOUNT;
+use super::{Trail, action, trust};
 
 const TEXT_BYTES_MAX: usize = 256;
 const NAMES_MAX: usize = 64;
@@ -55,16 +57,31 @@ impl Pseudonyms {
         }
     }
 
-    fn is_object_of(&mut self, event: &AuditEvent) -> bool {
+    fn is_tagged_in(&self, event: &AuditEvent) -> bool {
         let is_tagged = |key: &EventKey| event.people.iter().any(|tag| key.has_made(tag));
         self.people.iter().any(is_tagged)
-            || (event.object_type == "account" && event.object_id == hex::encode(self.account("")))
     }
+
+    fn is_object_of(&mut self, event: &AuditEvent) -> bool {
+        self.is_tagged_in(event)
+            || (event.object_type == ACCOUNT && event.object_id == hex::encode(self.account("")))
+    }
+}
+
+/// Whose events a listing has.
+#[derive(Clone, Copy)]
+pub(crate) struct Scope<'a> {
+    /// `None` for all events.
+    pub(crate) tenant: Option<&'a TenantId>,
+    /// Whether the reader may read all events. Any other must learn nothing about other tenants' credentials.
+    pub(crate) may_read_all: bool,
 }
 
 /// A tenant, as events name it.
 struct Tenant {
     kid: Kid,
+    /// Whether it includes the refused attempts of other tenants' credentials.
+    with_strangers: bool,
     /// Its name in the events about trust.
     in_grants: String,
 }
@@ -81,10 +98,10 @@ pub(super) struct Filter<'a> {
 }
 
 impl<'a> Filter<'a> {
-    /// Validates a request whose caller may read the events of `scope`, or with `None` all events.
+    /// Validates a request.
     pub(super) async fn new(
         trail: &Trail,
-        scope: Option<&TenantId>,
+        scope: Scope<'_>,
         request: &'a ListAuditEventsRequest,
     ) -> ApiResult<Self> {
         for (field, text, bytes_max) in [
@@ -95,6 +112,11 @@ impl<'a> Filter<'a> {
             ("object_id", &request.object_id, TEXT_BYTES_MAX),
         ] {
             wire::bounded(field, text, 0, bytes_max)?;
+        }
+        if !request.action.is_empty() && !action::exists(&request.action) {
+            let expected =
+                "must be a method such as ExportSubject, or Authenticate, Handshake, Trust, Gap or Various";
+            return Err(ApiError::invalid("action", expected));
         }
         if request.names.len() > NAMES_MAX {
             return Err(ApiError::invalid("names", "must be at most 64"));
@@ -108,11 +130,12 @@ impl<'a> Filter<'a> {
             return Err(ApiError::invalid("until_time", "must be after since_time"));
         }
         let root = || trail.shared.keyring.unsealed().map_err(|_| sealed());
-        let tenant = scope.map(|name| {
+        let tenant = scope.tenant.map(|name| {
             root()?;
             let kid = trail.tenant(name);
             ApiResult::Ok(Tenant {
                 kid: kid.ok_or_else(|| ApiError::not_found("tenant", "no such tenant"))?,
+                with_strangers: scope.may_read_all,
                 in_grants: trust::tenant_hash(name),
             })
         });
@@ -124,7 +147,7 @@ impl<'a> Filter<'a> {
             Ok(Some(Pseudonyms {
                 name: name.to_owned(),
                 root: root()?,
-                people: trail.people.keys_to_find_events(scope, name).await?,
+                people: trail.people.keys_to_find_events(scope.tenant, name).await?,
                 accounts: BTreeMap::new(),
             }))
         };
@@ -151,9 +174,9 @@ impl<'a> Filter<'a> {
 
     /// Returns whether an event is shown, and removes from it what concerns only other tenants.
     pub(super) fn shows(&mut self, event: &mut AuditEvent) -> bool {
-        let equals = |wanted: &str, found: &str| wanted.is_empty() || wanted == found;
+        let equals = |wanted: &str, found: &str| wanted.is_empty() || wanted.eq_ignore_ascii_case(found);
         let ended = TimeMs(event.end_ms.max(event.time_ms));
-        equals(&self.request.issuer, &event.issuer)
+        (self.request.issuer.is_empty() || self.request.issuer == event.issuer)
             && equals(&self.request.action, &event.action)
             && equals(&self.request.object_id, &event.object_id)
             && self.since.is_none_or(|since| ended >= since)
@@ -163,12 +186,20 @@ impl<'a> Filter<'a> {
                 .subject
                 .as_mut()
                 .is_none_or(|subject| subject.is_object_of(event))
-            && self
-                .tenant
-                .as_ref()
-                .is_none_or(|tenant| match event.action == trust::ACTION {
-                    true => trust::narrow_to_tenant(event, &tenant.in_grants),
-                    false => event.tenant == tenant.kid.0[..],
-                })
+            && self.is_in_scope(event)
+    }
+
+    fn is_in_scope(&self, event: &mut AuditEvent) -> bool {
+        let Some(tenant) = &self.tenant else {
+            return true;
+        };
+        if event.action == action::TRUST {
+            trust::narrow_to_tenant(event, &tenant.in_grants)
+        } else if event.tenant.is_empty() {
+            // A revocation for all tenants has none, but can be about this one's person.
+            self.subject.as_ref().is_some_and(|it| it.is_tagged_in(event))
+        } else {
+            event.tenant == tenant.kid.0[..] && (tenant.with_strangers || event.reason != FOREIGN_TENANT)
+        }
     }
 }

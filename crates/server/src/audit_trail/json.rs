@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use super::trust;
+use super::action;
 
 /// The version of the schema whose fields the second version of an event has.
 const ECS_VERSION: &str = "8.11.0";
@@ -22,9 +22,9 @@ pub(super) fn time(ms: u64) -> Option<String> {
 /// Returns the keys that the second version adds or replaces.
 fn second_version(event: &AuditEvent) -> Vec<(String, Value)> {
     let category = match event.action.as_str() {
-        "Authenticate" | "Handshake" => "authentication",
-        "Gap" => "process",
-        trust::ACTION => "configuration",
+        action::AUTHENTICATE | action::HANDSHAKE => "authentication",
+        action::GAP => "process",
+        action::TRUST => "configuration",
         _ => "api",
     };
     let people = Vec::from_iter(event.people.iter().map(hex::encode));
@@ -35,7 +35,7 @@ fn second_version(event: &AuditEvent) -> Vec<(String, Value)> {
         ("event.category", json!([category])),
         ("event.kind", json!("event")),
     ];
-    if event.action == trust::ACTION {
+    if event.action == action::TRUST {
         let kind = if event.reason == "changed" {
             "change"
         } else {

@@ -5,11 +5,11 @@ use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
 use eunoe_core::control::{self, GenesisRow};
 use eunoe_proto::audit::{ListAuditEventsRequest, ListAuditEventsResponse};
 use eunoe_proto::record::AuditBatch;
-use eunoe_types::{Fault, TenantId};
+use eunoe_types::Fault;
 use prost::Message as _;
 
 use super::Trail;
-use super::filter::{Filter, sealed};
+use super::filter::{Filter, Scope, sealed};
 use super::json::{self, Added};
 
 /// The most batches of a response. Their bytes are limited too.
@@ -32,10 +32,10 @@ fn resume(cursor: &str, genesis: &GenesisRow) -> Option<(u64, usize)> {
 }
 
 impl Trail {
-    /// Returns the events after a cursor, of one tenant or with `None` of all.
+    /// Returns the events after a cursor.
     pub(crate) async fn list(
         &self,
-        scope: Option<&TenantId>,
+        scope: Scope<'_>,
         request: &ListAuditEventsRequest,
     ) -> ApiResult<ListAuditEventsResponse> {
         let groups = self.shared.groups().map_err(|_| ApiError::stopping())?;

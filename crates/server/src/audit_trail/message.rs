@@ -12,13 +12,15 @@ use super::event::{Object, ObjectId};
 pub(super) const PERSON: &str = "person";
 /// The kind of object of a revocation of tokens.
 pub(super) const ACCOUNT: &str = "account";
+/// The kind of object of a call that starts or changes an erasure.
+pub(super) const ERASURE: &str = "erasure";
 
 /// The kinds of object, by the path of a field. The first that is set counts.
 const OBJECTS: [(&str, &[&str]); 17] = [
     ("hold", &["hold_id"]),
     ("hold", &["hold", "id"]),
-    ("erasure", &["erasure_id"]),
-    ("erasure", &["erasure", "id"]),
+    (ERASURE, &["erasure_id"]),
+    (ERASURE, &["erasure", "id"]),
     ("case", &["case_id"]),
     ("case", &["case", "id"]),
     ("breach", &["breach_id"]),
@@ -87,6 +89,16 @@ pub(super) fn person(request: &DynamicMessage) -> Option<String> {
     (1..=limits::REFERENCE_BYTES_MAX)
         .contains(&reference.len())
         .then(|| reference.to_owned())
+}
+
+/// Returns the references of the people whom a response lists, such as those that a search has found.
+pub(super) fn listed_people(response: &DynamicMessage) -> Vec<String> {
+    let reference = |item: &Value| {
+        let subject = item.as_message()?.get_field_by_name("subject")?;
+        subject.as_str().filter(|it| !it.is_empty()).map(str::to_owned)
+    };
+    let lists = response.fields().filter_map(|(_, value)| value.as_list());
+    lists.flatten().filter_map(reference).collect()
 }
 
 /// Returns a hash of a listing's request that is the same for all its pages.

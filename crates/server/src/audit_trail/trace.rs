@@ -6,12 +6,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_crypto::EventKey;
 use eunoe_proto::record::{AuditOutcome, AuditValue};
-use eunoe_types::{ErrorCode, Kid, Retry, Role, TenantId, TimeMs};
+use eunoe_types::{ErasureId, ErrorCode, Kid, Retry, Role, TenantId, TimeMs};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use prost_reflect::{DynamicMessage, MethodDescriptor};
 
-use super::event::{Audit, Credential, Details, Ending, Event, Object, ObjectId, Recording, ending};
+use super::action::AUTHENTICATE;
+use super::event::{
+    Audit, Credential, Details, Ending, Event, FOREIGN_TENANT, Object, ObjectId, Recording, ending,
+};
 use super::pseudonyms::{TokenHash, tag, token_hash};
 use super::trail::Call;
 use super::{Trail, message, values};
@@ -39,6 +42,8 @@ struct Found {
     /// The reference that the request names, until this node finds its key. The call may create it.
     untagged: Option<String>,
     details: Details,
+    /// The people, or keys of a person, for whose tags the event has no room.
+    left_out: usize,
     /// Values that count only if the call succeeds.
     unvalidated: Vec<AuditValue>,
     /// The hash of a read's filters.
@@ -47,6 +52,14 @@ struct Found {
     /// Set once the request is decoded.
     call: Option<Call>,
     ending: Ending,
+}
+
+impl Found {
+    fn tag(&mut self, keys: &[EventKey]) {
+        let room = PEOPLE_MAX.saturating_sub(self.details.people.len());
+        self.details.people.extend(keys.iter().take(room).filter_map(tag));
+        self.left_out += keys.len().saturating_sub(room);
+    }
 }
 
 /// A call that can have an event of its own.
@@ -83,7 +96,7 @@ impl Trail {
         if ending.0 == AuditOutcome::Denied {
             self.count(Event {
                 // Otherwise anyone could fill the counters.
-                action: caller.map_or("Authenticate", |_| action),
+                action: caller.map_or(AUTHENTICATE, |_| action),
                 ending,
                 credential: caller
                     .map(|(it, token)| self.credential(it, token.map(token_hash)))
@@ -128,9 +141,11 @@ impl Trace {
 
     fn event(&self, found: &Found) -> Event {
         let credential = self.privileged.as_ref().map(|it| it.credential.clone());
+        // Another tenant's listing hides only this refusal, so any other event stays with the caller's tenant.
         let named = found
             .tenant
             .as_ref()
+            .filter(|name| self.caller.tenant.includes(name) || found.ending.1 == FOREIGN_TENANT)
             .map(|name| found.kid.or_else(|| self.trail.tenant(name)));
         // A visitor's case or erasure would still identify them after their tag has ended.
         let object = match self.caller.role {
@@ -148,16 +163,32 @@ impl Trace {
         }
     }
 
-    /// Tags the person whom the request names, if this node now has their key.
-    fn tag_person(&self, found: &mut Found) {
+    /// Returns the keys of a person in the call's tenant, if this node has them and the caller acts for it.
+    fn keys_of(&self, found: &Found, subject: &str) -> Vec<EventKey> {
         let tenant = found.tenant.as_ref().or(self.caller.tenant.name());
         let tenant = tenant.filter(|name| self.caller.tenant.includes(name));
-        let Some((tenant, subject)) = tenant.zip(found.untagged.as_deref()) else {
-            return;
-        };
-        if let Ok(Some(key)) = self.trail.people.event_key(tenant, subject) {
-            found.details.people.extend(tag(&key));
+        tenant
+            .and_then(|tenant| self.trail.people.keys_to_tag(tenant, subject).ok())
+            .unwrap_or_default()
+    }
+
+    /// Tags the person whom the request names, if this node now has their key.
+    fn tag_person(&self, found: &mut Found) {
+        let Some(subject) = &found.untagged else { return };
+        let keys = self.keys_of(found, subject);
+        if !keys.is_empty() {
+            found.tag(&keys);
             found.untagged = None;
+        }
+    }
+
+    /// Tags the people whom a response lists.
+    fn tag_listed(&self, response: &DynamicMessage, found: &mut Found) {
+        for subject in message::listed_people(response) {
+            match found.details.people.len() < PEOPLE_MAX {
+                true => found.tag(&self.keys_of(found, &subject)),
+                false => found.left_out += 1,
+            }
         }
     }
 
@@ -215,6 +246,10 @@ impl Drop for Trace {
         if has_succeeded {
             found.details.values.append(&mut found.unvalidated);
         }
+        if found.left_out > 0 {
+            let left_out = values::value("result.untagged_people", found.left_out);
+            found.details.values.push(left_out);
+        }
         match found.call {
             Some(call) => self.trail.end(call, event, found.details),
             None => self.trail.count(event),
@@ -248,12 +283,19 @@ pub(crate) fn note_tenant(tenant: &TenantId) {
 pub(crate) fn note_account(people: &[EventKey], pseudonym: [u8; 32]) {
     let Some(trace) = current() else { return };
     let mut found = trace.found();
-    found.details.people = people.iter().take(PEOPLE_MAX).filter_map(tag).collect();
+    found.tag(people);
     let id = match people.is_empty() {
         true => ObjectId::Hash(pseudonym),
         false => ObjectId::Implied,
     };
     found.object = Some((message::ACCOUNT, id));
+}
+
+/// Notes the erasure that a failed call has recorded or may have started. An error does not have its id.
+pub(crate) fn note_erasure(id: ErasureId) {
+    if let Some(trace) = current() {
+        trace.found().object = Some((message::ERASURE, ObjectId::Id(id.0)));
+    }
 }
 
 /// Notes the backup sets that a call has written. Its stream of responses does not pass the trace.
@@ -348,6 +390,7 @@ pub(crate) fn note_response(encode: impl FnOnce() -> Option<Vec<u8>>) {
     if let Some(object) = message::object(&response) {
         found.object = Some(object);
     }
+    trace.tag_listed(&response, &mut found);
     found.details.values.extend(values::of_response(&response));
     found.has_removed = values::has_removed(&response);
     if message::is_braked(&response) {

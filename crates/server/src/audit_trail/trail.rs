@@ -14,6 +14,7 @@ use eunoe_types::{Kid, Role, TenantId, TimeMs};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use super::action;
 use super::allowance::Allowance;
 use super::counters::Counters;
 use super::event::{Credential, Details, Event, Recording};
@@ -64,7 +65,7 @@ impl Trail {
         };
         if has_lost {
             let gap = Event {
-                action: "Gap",
+                action: action::GAP,
                 ending: (AuditOutcome::Unspecified, "unclean_stop"),
                 ..Event::default()
             };
@@ -112,7 +113,7 @@ impl Trail {
     pub(crate) fn count_handshake(&self, reason: &'static str) {
         let ending = (AuditOutcome::Denied, reason);
         self.count(Event {
-            action: "Handshake",
+            action: action::HANDSHAKE,
             ending,
             ..Event::default()
         });

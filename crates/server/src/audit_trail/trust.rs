@@ -14,13 +14,11 @@ use eunoe_types::{Grant, TenantId, TimeMs};
 use prost::Message as _;
 use sha2::{Digest as _, Sha256};
 
-use super::Trail;
 use super::values::value;
+use super::{Trail, action};
 use crate::oidc::Issuers;
 use crate::tls::TlsMaterial;
 
-/// The action of these events.
-pub(super) const ACTION: &str = "Trust";
 /// Shorter than the interval between reloads, so that every state of the files is seen.
 const INTERVAL: Duration = Duration::from_secs(2);
 /// The most days after which an unchanged state is recorded again, because its events expire.
@@ -55,7 +53,7 @@ pub(super) fn narrow_to_tenant(event: &mut AuditEvent, tenant_hash: &str) -> boo
 fn source(kind: &str, id: &str, mut values: Vec<AuditValue>) -> AuditEvent {
     values.retain(|it| !it.text.is_empty());
     AuditEvent {
-        action: ACTION.to_owned(),
+        action: action::TRUST.to_owned(),
         count: 1,
         outcome: AuditOutcome::Success.into(),
         object_type: kind.to_owned(),

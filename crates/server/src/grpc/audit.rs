@@ -11,7 +11,7 @@ use eunoe_proto::audit::audit_service_server::AuditService;
 use eunoe_types::{ErrorCode, Role};
 
 use super::service::service;
-use crate::audit_trail::Trail;
+use crate::audit_trail::{Scope, Trail};
 use crate::tls::{ClientIdentity, TenantScope};
 use crate::transparency::audit::{Audit, AuditError};
 use crate::transparency::residency_report::ReportPart;
@@ -35,11 +35,15 @@ impl Audits {
     ) -> ApiResult<proto::ListAuditEventsResponse> {
         // The operators' acts belong to no tenant, and a DPO is a tenant's.
         let reads_all = caller.role == Role::Auditor && caller.tenant == TenantScope::Any;
-        let scope = match reads_all && request.tenant.is_empty() {
+        let tenant = match reads_all && request.tenant.is_empty() {
             true => None,
             false => Some(super::auth::tenant(&caller, &request.tenant)?),
         };
-        self.trail.list(scope.as_ref(), &request).await
+        let scope = Scope {
+            tenant: tenant.as_ref(),
+            may_read_all: reads_all,
+        };
+        self.trail.list(scope, &request).await
     }
 
     /// The call's event is its effect.

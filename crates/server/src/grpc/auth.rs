@@ -8,7 +8,7 @@ use eunoe_types::{ErrorCode, TenantId};
 use futures::stream::{self, Stream, StreamExt as _};
 use tonic::Request;
 
-use crate::audit_trail::trace;
+use crate::audit_trail::{FOREIGN_TENANT, trace};
 use crate::oidc::TokenError;
 use crate::tls::{ClientIdentity, TenantScope};
 
@@ -40,7 +40,11 @@ pub(super) fn tenant(identity: &ClientIdentity, name: &str) -> ApiResult<TenantI
         Ok(tenant)
     } else {
         let message = "the caller may not act for this tenant";
-        Err(ApiError::new(ErrorCode::PermissionDenied, "TENANT", message))
+        Err(ApiError::new(
+            ErrorCode::PermissionDenied,
+            FOREIGN_TENANT,
+            message,
+        ))
     }
 }
 

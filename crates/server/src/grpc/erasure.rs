@@ -17,13 +17,14 @@ use eunoe_rights::erasure::ErasureService;
 use eunoe_rights::erasure::cancel::ErasureCanceller;
 use eunoe_rights::erasure::request::{ErasureRequest, ErasureTarget, ErasureView, ErasureViewer};
 use eunoe_rights::requests::RequestService;
-use eunoe_types::{ErasureId, ErrorCode, Role, TenantId, TimeMs, limits};
+use eunoe_types::{ErasureId, ErrorCode, Outcome, Role, TenantId, TimeMs, limits};
 use futures::StreamExt as _;
 
 use super::audit::{api_error, prove_all};
 use super::service::{ResponseStream, service};
 use super::status::to_status;
 use super::{auth, convert, input};
+use crate::audit_trail::trace;
 use crate::tls::{ClientIdentity, TenantScope};
 use crate::transparency::audit::Audit;
 
@@ -56,10 +57,26 @@ impl Erasures {
         let case_id = request.case_id.clone();
         let accessor = auth::accessor(&caller);
         let request = erasure_request(&caller, request)?;
-        let requested = match case_id.as_str() {
-            "" => self.service.erase(&tenant, &accessor, request).await?,
-            id => Box::pin(self.requests.erase_for_case(&tenant, &accessor, request, id)).await?,
+        let mut id = None;
+        let result = match case_id.as_str() {
+            "" => {
+                self.service
+                    .erase_and_tell_id(&tenant, &accessor, request, &mut id)
+                    .await
+            }
+            case => {
+                Box::pin(
+                    self.requests
+                        .erase_for_case(&tenant, &accessor, request, case, &mut id),
+                )
+                .await
+            }
         };
+        let requested = result.inspect_err(|error| {
+            if let Some(id) = id.filter(|_| error.outcome != Outcome::NoEffect) {
+                trace::note_erasure(id);
+            }
+        })?;
         Ok(proto::RequestErasureResponse {
             erasure: Some(erasure(requested.view)),
             created: requested.created,

@@ -27,6 +27,7 @@ use super::abort::{FrameCheck, until};
 use super::methods::{audit_of, delivers_notices, is_chat, reads_content, works_sealed};
 use super::response::{deadline, respond};
 use super::status::to_status;
+use crate::audit_trail::action::AUTHENTICATE;
 use crate::audit_trail::{Trail, trace as audit};
 use crate::oidc::{Issuers, TokenError};
 use crate::revocation::RevokedCallers;
@@ -109,7 +110,7 @@ impl Gate {
         let path = request.uri().path();
         let refuse = |error: ApiError, caller: Option<&ClientIdentity>| {
             if let Some(trail) = &self.trail {
-                let action = audit_of(path).map_or("Authenticate", |(name, _)| name);
+                let action = audit_of(path).map_or(AUTHENTICATE, |(name, _)| name);
                 trail.count_at_gate(
                     action,
                     caller.map(|it| (it, bearer(headers).ok().flatten())),

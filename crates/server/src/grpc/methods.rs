@@ -325,6 +325,13 @@ pub(super) fn services() -> impl Iterator<Item = &'static str> {
     METHODS.iter().map(|(name, _)| *name)
 }
 
+/// Returns the names of the methods that clients may call.
+pub(crate) fn method_names() -> impl Iterator<Item = &'static str> {
+    METHODS
+        .iter()
+        .flat_map(|(_, rows)| rows.iter().map(|(name, ..)| *name))
+}
+
 /// Returns the name of the chat method with this path. Every chat method needs a quorum of a data group.
 fn chat_method(path: &str) -> Option<&str> {
     path.strip_prefix("/eunoe.chat.v1.ChatService/")

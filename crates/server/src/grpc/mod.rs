@@ -35,6 +35,7 @@ pub use cluster::{Cluster, ClusterContext};
 pub use desk::Desk;
 pub use erasure::Erasures;
 pub use gate::{Gate, Gated, Roles};
+pub(crate) use methods::method_names;
 pub use methods::{audit_of, roles};
 pub use policy::Policies;
 pub(crate) use reflection::reflection;

@@ -143,6 +143,12 @@ async fn assert_each_reader_gets_only_their_events(world: &World) {
             == json!([[["allowed"]], [["allowed"]], [["denied"]]])
     })
     .await;
+    // A tenant's auditor learns nothing of another tenant's credentials.
+    let own = world.token(STAFF, "acme", "auditor", "alex");
+    for (reader, attempts) in [(of_all, 1), (own, 0)] {
+        let events = acme.lines(&format!("audit events --user sam {reader}")).await;
+        assert_eq!(events.len(), attempts);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -9,6 +9,7 @@ mod corrections;
 mod deferral;
 mod ending;
 mod erasure;
+mod events;
 mod export;
 mod finding;
 mod gate;

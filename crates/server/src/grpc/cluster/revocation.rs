@@ -95,7 +95,7 @@ impl Cluster {
         let scope = caller.tenant.name().filter(|_| can_limit);
         let account = self.context.keyring.unsealed()?.account("", &subject);
         trace::note_account(
-            &self.context.people.event_keys_in(scope, &subject).await?,
+            &self.context.people.keys_to_tag_in(scope, &subject).await?,
             account,
         );
         let revoke = async |name: &str| {
