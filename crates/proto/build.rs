@@ -5,7 +5,7 @@ use std::{env, fs};
 
 use prost::Message as _;
 
-const FILES: [&str; 22] = [
+const FILES: [&str; 23] = [
     "eunoe/accountability/v1/breach.proto",
     "eunoe/accountability/v1/document.proto",
     "eunoe/accountability/v1/finding.proto",
@@ -27,6 +27,7 @@ const FILES: [&str; 22] = [
     "eunoe/rights/v1/case.proto",
     "eunoe/rights/v1/consent.proto",
     "eunoe/rights/v1/hold.proto",
+    "eunoe/rights/v1/move.proto",
     "eunoe/rights/v1/subject.proto",
 ];
 

@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../.."
 # The table of promises is the only list of their tests. A repository test checks that each of them exists.
 promises="$(sed -n '/^| Promise |/,/^$/p' docs/contributing/testing.md | grep -oE '\w+(::\w+)+' | paste -sd '|')"
 e2e="binary(black_box) & not test(/^($promises)$/)"
-sweeps='binary(simulation) & test(/^seeds::|^model::the_nodes_agree|^model::a_cancelled_erasure/) & not test(=seeds::a_few_seeds_pass)'
+sweeps='binary(simulation) & test(/^seeds::|^model::the_nodes_agree|^model::a_cancelled_erasure|^model::both_sides/) & not test(=seeds::a_few_seeds_pass)'
 sim="($sweeps) | (package(eunoe-keyring) & test(/^models::/))"
 
 case "${1:-}" in

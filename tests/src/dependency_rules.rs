@@ -353,6 +353,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
             "eunoe-proto",
             "eunoe-server",
             "eunoe-client",
+            "eunoe-cli",
         ],
     ),
     (

@@ -3,6 +3,7 @@
 //! `rights::values` checks the cells with a marker.
 
 use eunoe_core::record::Collection;
+use eunoe_proto::rights::MovePart;
 
 use Duty::{By, No};
 
@@ -133,15 +134,15 @@ pub enum Restore {
     ControlGroup,
 }
 
-/// How a tenant's export carries the value to an import.
+/// How `eunoe export` carries the value to an import.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Move {
+pub enum Transfer {
     /// In its conversation's line.
     Line,
 }
 
 /// A row of the inventory.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct Duties {
     /// Whether card numbers and IBANs are masked in it.
     pub mask: Duty<Mask>,
@@ -153,9 +154,10 @@ pub struct Duties {
     pub export: Duty<Export>,
     /// Whether its loss outlasts a restore.
     pub restore: Duty<Restore>,
-    /// Whether it moves to another tenant or cluster. The export counts the tenant's records that do not, and
-    /// prints the reason.
-    pub moves: Duty<Move>,
+    /// Whether the export of conversations has it. That counts the tenant's records that it lacks, and prints the reason.
+    pub transfer: Duty<Transfer>,
+    /// The part of a tenant's move that carries it. A DPO handles the rights, and must see no content.
+    pub moves: Duty<MovePart>,
 }
 
 const OPAQUE: &str = "its format is unknown";
@@ -163,7 +165,8 @@ const IDENTIFIER: &str = "it must stay equal to the caller's";
 const NO_TEXT: &str = "it has no free text";
 const EVIDENCE: &str = "it is evidence, and is kept as it was given";
 const UNCHANGED: &str = "it is never overwritten";
-const REPEAT: &str = "record them again in the target";
+const OF_SOURCE: &str = "they record calls to the source";
+const ONLY_MOVE: &str = "`eunoe move` carries them";
 
 impl Value {
     /// Returns its row.
@@ -179,44 +182,43 @@ impl Value {
         let by_staff = By(Export::ByStaff);
         let journal = By(Restore::Journal);
         let control = By(Restore::ControlGroup);
-        let line = By(Move::Line);
-        let (mask, lookup, end, export, restore, moves) = match self {
-            Self::Text | Self::AttachmentName | Self::Title => (text, contains, Purpose, every, journal, line),
-            Self::Note | Self::Label | Self::Field => (text, contains, Purpose, by_staff, journal, line),
-            Self::AgentItem | Self::Annotation => (json, contains, Purpose, every, journal, line),
-            Self::Data | Self::Attachment => (No(OPAQUE), No(OPAQUE), Purpose, every, journal, line),
-            Self::ExternalRef => (No(IDENTIFIER), contains, Conversation, every, No(UNCHANGED), line),
-            Self::Reference => (No(IDENTIFIER), equals, Person, every, No(UNCHANGED), line),
-            Self::Link => (No(IDENTIFIER), equals, Person, every, control, line),
+        let line = By(Transfer::Line);
+        let rights = By(MovePart::Rights);
+        let content = By(MovePart::Content);
+        let (mask, lookup, end, export, restore, transfer, moves) = match self {
+            Self::Text | Self::AttachmentName | Self::Title => (text, contains, Purpose, every, journal, line, content),
+            Self::Note | Self::Label | Self::Field => (text, contains, Purpose, by_staff, journal, line, content),
+            Self::AgentItem | Self::Annotation => (json, contains, Purpose, every, journal, line, content),
+            Self::Data | Self::Attachment => (No(OPAQUE), No(OPAQUE), Purpose, every, journal, line, content),
+            Self::ExternalRef => (No(IDENTIFIER), contains, Conversation, every, No(UNCHANGED), line, content),
+            Self::Reference => (No(IDENTIFIER), equals, Person, every, No(UNCHANGED), line, rights),
+            Self::Link => (No(IDENTIFIER), equals, Person, every, control, line, rights),
             Self::ReadMarker => (
                 No(NO_TEXT), No(NO_TEXT), Conversation, every, No("an older one only shows messages as unread"),
-                No("an import renumbers the messages"),
+                No(ONLY_MOVE), content,
             ),
             Self::Attribute => (
                 No("a policy declares it, so a number in it is intended"), equals, Purpose, every, journal,
-                No("set them again in the target"),
+                No(ONLY_MOVE), content,
             ),
-            Self::AutomatedDecision => (No(EVIDENCE), No(EVIDENCE), Purpose, every, No(UNCHANGED), No(REPEAT)),
-            Self::Notice => (No(NO_TEXT), No(NO_TEXT), Person, every, No(UNCHANGED), No(REPEAT)),
-            Self::Decision => (
-                No(EVIDENCE), No(EVIDENCE), Person, every, control,
-                No("run `eunoe consent import` and record objections in the target, before the import"),
+            Self::AutomatedDecision => (
+                No(EVIDENCE), No(EVIDENCE), Purpose, every, No(UNCHANGED), No(ONLY_MOVE), content,
             ),
-            Self::Restriction => (No(NO_TEXT), No(NO_TEXT), Person, every, control, No(REPEAT)),
-            Self::Case => (No(EVIDENCE), No(EVIDENCE), Person, every, control, No("close them in the source")),
+            Self::Notice | Self::Access => (
+                No(NO_TEXT), No(NO_TEXT), Person, every, No(UNCHANGED), No(ONLY_MOVE), rights,
+            ),
+            Self::Decision | Self::Case => (No(EVIDENCE), No(EVIDENCE), Person, every, control, No(ONLY_MOVE), rights),
+            Self::Restriction => (No(NO_TEXT), No(NO_TEXT), Person, every, control, No(ONLY_MOVE), rights),
             Self::Hold => (
                 No(EVIDENCE), No(EVIDENCE), Person, No("it may reveal a claim or an investigation"), control,
-                No("place them again in the target"),
-            ),
-            Self::Access => (
-                No(NO_TEXT), No(NO_TEXT), Person, every, No(UNCHANGED), No("they record reads of the source"),
+                No(ONLY_MOVE), rights,
             ),
             Self::AuditEvent => (
                 No(NO_TEXT), No(NO_TEXT), Person, No("it is a security record of staff, which a DPO lists by person"),
-                No(UNCHANGED), No("they record calls to the source"),
+                No(UNCHANGED), No(OF_SOURCE), No(OF_SOURCE),
             ),
         };
-        Duties { mask, lookup, end, export, restore, moves }
+        Duties { mask, lookup, end, export, restore, transfer, moves }
     }
 
     /// Returns the kind of which each record of a collection is one. A status has a link and a restriction.
@@ -251,6 +253,7 @@ impl Value {
             | C::TenantName
             | C::Usage
             | C::FormerReference
+            | C::Move
             | C::ImportedLine
             | C::Update
             | C::Unused => None,

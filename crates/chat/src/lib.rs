@@ -10,6 +10,7 @@ pub mod gate;
 pub mod inventory;
 pub mod ledger;
 pub mod messaging;
+pub mod moving;
 pub mod page_token;
 pub mod records;
 pub mod retention_rules;

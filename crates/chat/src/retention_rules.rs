@@ -56,6 +56,11 @@ impl RetentionService {
         self.context.quota.take(tenant, 1)?;
         // Create the tenant if needed: a controller may set a rule before the first write.
         let tenant = self.context.tenant(tenant).await?.key().kid();
+        self.put_rule(tenant, new).await
+    }
+
+    /// Like [`put_retention`](Self::put_retention), for a tenant's key.
+    pub async fn put_rule(&self, tenant: Kid, new: NewRetention) -> ApiResult<RetentionView> {
         let control = self.context.groups.control();
         let clock = self.context.groups.clock();
         let clocks = Clocks::query(&self.context.peers, control).await?;

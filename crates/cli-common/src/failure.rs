@@ -212,6 +212,7 @@ fn hint(reason: &str) -> &'static str {
     match reason {
         "LEGAL_HOLD" => "; see `eunoe hold list` and `eunoe hold release` (role dpo)",
         "RESTORE_UNCONFIRMED" => "; see `eunoe policy show` and `eunoe policy confirm-restore` (role dpo)",
+        "TENANT_MOVING" => "; see `eunoe move --help`",
         "NOTICE_NOT_SHOWN" => "; after showing the notice, record that with `eunoe notice shown`",
         "PURPOSE_UNDECLARED" => "; `eunoe policy show` lists the purposes that --purpose accepts",
         _ => "",

@@ -35,6 +35,7 @@ use crate::commands::rights::subject::args::RightsCommand;
 use crate::commands::setup::SetupCommand;
 use crate::commands::tenant::TenantCommand;
 use crate::commands::tenant_export::ExportArgs;
+use crate::commands::tenant_move::MoveCommand;
 use crate::commands::verify::VerifyCommand;
 use crate::commands::witness::WitnessArgs;
 
@@ -58,6 +59,7 @@ impl Arguments {
         let must_be_named = matches!(
             self.command,
             Command::Tenant(TenantCommand::Erase(_) | TenantCommand::Quota { .. })
+                | Command::Move(MoveCommand::ExportRights { .. })
                 | Command::Setup(_)
                 | Command::Cluster(_)
         );
@@ -183,6 +185,9 @@ pub(crate) enum Command {
     /// List tenants, show and limit what they store, or erase one
     #[command(subcommand)]
     Tenant(TenantCommand),
+    /// Move the tenant to another cluster, with everybody's rights
+    #[command(subcommand)]
+    Move(MoveCommand),
     /// Track and manage erasures
     #[command(subcommand)]
     Erasure(ErasureCommand),

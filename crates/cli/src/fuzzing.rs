@@ -4,8 +4,8 @@ use eunoe_cli_common::context::ContextFile;
 use eunoe_import::fuzzing;
 use eunoe_types::fuzzing::{Reader, text};
 
-use crate::commands::dev;
 use crate::commands::rights::policy;
+use crate::commands::{dev, tenant_move};
 
 /// Parsers for the program's inputs.
 pub const READERS: &[Reader] = &[
@@ -31,4 +31,5 @@ pub const READERS: &[Reader] = &[
     ("csv", |file| fuzzing::is_good(file, "csv")),
     ("consents", fuzzing::is_consents),
     ("time", fuzzing::is_time),
+    ("move file", |file| tenant_move::file::check(&file[..]).is_ok()),
 ];

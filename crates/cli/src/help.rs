@@ -12,7 +12,7 @@ const GROUPS: [(&str, &str); 5] = [
     ),
     (
         "data protection officers",
-        "policy subject case hold erasure tenant retention recipient breach document ropa evidence",
+        "policy subject case hold erasure tenant move retention recipient breach document ropa evidence",
     ),
     ("auditors", "audit verify residency witness"),
     ("operators and SREs", "setup cluster kubernetes"),

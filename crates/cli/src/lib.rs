@@ -87,6 +87,7 @@ async fn dispatch(arguments: Arguments) -> Result<(), Failure> {
         Command::Doctor(arguments) => Box::pin(accountability::doctor::run(global, arguments)).await,
         Command::Console(arguments) => Box::pin(eunoe_console::run(global, arguments)).await,
         Command::Tenant(command) => Box::pin(commands::tenant::run(global, command)).await,
+        Command::Move(command) => Box::pin(commands::tenant_move::run(global, command)).await,
         Command::Erasure(command) => Box::pin(commands::erasure::run(global, command)).await,
         Command::Retention(command) => Box::pin(commands::retention::run(global, command)).await,
         Command::Cluster(command) => Box::pin(commands::cluster::run(global, command)).await,

@@ -141,6 +141,18 @@ pub mod accountability_types {
     };
 }
 
+/// The messages of a tenant's move between clusters.
+pub mod move_types {
+    pub use eunoe_proto::rights::{
+        CancelMoveRequest, CancelMoveResponse, ExportMoveRequest, ExportMoveResponse, FinishMoveRequest,
+        FinishMoveResponse, ImportMoveRequest, ImportMoveResponse, MoveFileEnd, MoveFileEntry, MoveHeader,
+        MoveItem, MovePart, MovedAttachment, MovedChunk, MovedClosing, MovedConversation, MovedHashKeys,
+        MovedHold, MovedKey, MovedKeyKind, MovedMessage, MovedOwners, MovedPart, MovedParticipant,
+        MovedRecord, MovedRetention, MovedSection, MovedTies, StartMoveRequest, StartMoveResponse,
+        move_file_entry, move_item, moved_part,
+    };
+}
+
 /// The messages of audit events.
 pub mod audit_types {
     pub use eunoe_proto::audit::{ListAuditEventsRequest, ListAuditEventsResponse, ResidencyPage};

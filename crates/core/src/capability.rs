@@ -201,6 +201,8 @@ capabilities! {
         TenantRevocations,
         /// A decision can be marked as imported.
         ImportedConsents,
+        /// A tenant can move to another cluster, and arrive from one.
+        TenantMoves,
     }
 }
 

@@ -21,9 +21,27 @@ pub enum IndexKind {
     Bucket = 4,
 }
 
-/// The name of an index row. It never leaves the process: rows are stored under a tag derived from it.
+/// The name of an index row. It leaves the process only when its tenant moves: rows are stored under a tag derived from it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Locator(pub(crate) [u8; 32]);
+
+impl Locator {
+    /// Takes the result of [`Self::for_move`].
+    pub fn from_move(bytes: [u8; 32]) -> Self {
+        Self(bytes)
+    }
+
+    /// Returns it for the cluster to which its tenant moves.
+    pub fn for_move(self) -> [u8; 32] {
+        self.0
+    }
+
+    /// Combines it with a [pad](LocatorKey::pad). Doing so again restores it.
+    #[must_use]
+    pub fn padded(self, pad: &[u8; 32]) -> Self {
+        Self(std::array::from_fn(|at| self.0[at] ^ pad[at]))
+    }
+}
 
 impl fmt::Debug for Locator {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -55,6 +73,21 @@ impl LocatorKey {
             &[locator_root.expose(), tenant_first_key.expose()],
         );
         arena.store(&key).map(Self)
+    }
+
+    /// Holds the key that a tenant had before a move.
+    pub fn inherited(arena: &KeyArena, key: &SecretKey) -> Result<Self, ArenaError> {
+        arena.store(key).map(Self)
+    }
+
+    /// Returns a copy for the cluster to which its tenant moves.
+    pub fn for_move(&self) -> SecretKey {
+        SecretKey::from_bytes(self.0.expose())
+    }
+
+    /// Computes secret bytes that equal no locator, because no [`IndexKind`] is 254.
+    pub fn pad(&self) -> [u8; 32] {
+        keyed(&self.0, &[&[u8::MAX - 1]])
     }
 
     /// Computes the locator of `reference`. `name_slot` counts how often the reference was erased and created

@@ -18,6 +18,16 @@ impl LookupKey {
         Ok(Self(arena.store(&key)?))
     }
 
+    /// Holds the key that its owner had before a move.
+    pub fn inherited(arena: &KeyArena, key: &SecretKey) -> Result<Self, ArenaError> {
+        arena.store(key).map(Self)
+    }
+
+    /// Returns a copy for the cluster to which its owner moves.
+    pub fn for_move(&self) -> SecretKey {
+        SecretKey::from_bytes(self.0.expose())
+    }
+
     /// The id of the message that `request_id` appends. The same request always yields the same id.
     pub fn message_id(&self, request_id: &[u8]) -> MessageId {
         MessageId(keyed(&self.0, &[request_id]))

@@ -2,7 +2,7 @@
 
 use eunoe_types::{DecodeError, Decoder, Encoder, Kid, TimeMs};
 
-use crate::{KeyKind, Locator, SecretBytes, SecretKey};
+use crate::{Inherited, KeyKind, Locator, SecretBytes, SecretKey};
 
 const VERSION: u8 = 1;
 /// Maximum number of generations in one record. Enough for one a day for a decade.
@@ -37,6 +37,8 @@ pub struct KeyRecord {
     pub locator: Option<Locator>,
     /// The blind of its public commitment. A subject's blind is in its index row instead.
     pub blind: Option<SecretKey>,
+    /// Set if its tenant has moved here, from cluster version 18 on.
+    pub inherited: Option<Inherited>,
 }
 
 impl KeyRecord {
@@ -62,7 +64,7 @@ impl KeyRecord {
     /// Encodes the record for sealing.
     pub fn encode(&self) -> SecretBytes {
         // Reserve the full size, because a vector that reallocates leaves secrets behind.
-        let mut e = Encoder::with_capacity(136 + self.generations.len() * 64);
+        let mut e = Encoder::with_capacity(136 + Inherited::BYTES_MAX + self.generations.len() * 64);
         e.u8(VERSION)
             .u8(self.kind.tag())
             .fixed(&self.kid.0)
@@ -79,6 +81,9 @@ impl KeyRecord {
             None => e.u8(0),
             Some(locator) => e.u8(1).fixed(&locator.0),
         };
+        if let Some(inherited) = &self.inherited {
+            inherited.encode(&mut e);
+        }
         SecretBytes::new(e.finish())
     }
 
@@ -97,6 +102,7 @@ impl KeyRecord {
             1 => Some(Locator(d.array()?)),
             unknown => return Err(DecodeError::UnknownTag(unknown)),
         };
+        let inherited = (!d.is_empty()).then(|| Inherited::decode(&mut d)).transpose()?;
         d.finish()?;
         Ok(Self {
             kind,
@@ -106,6 +112,7 @@ impl KeyRecord {
             flags,
             blind,
             locator,
+            inherited,
         })
     }
 }
@@ -198,7 +205,7 @@ fn decode_blind(d: &mut Decoder<'_>) -> Result<Option<SecretKey>, DecodeError> {
     }
 }
 
-fn decode_key(d: &mut Decoder<'_>) -> Result<SecretKey, DecodeError> {
+pub(crate) fn decode_key(d: &mut Decoder<'_>) -> Result<SecretKey, DecodeError> {
     let bytes: &[u8; SecretKey::BYTES] = d
         .fixed(SecretKey::BYTES)?
         .try_into()

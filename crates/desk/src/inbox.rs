@@ -65,7 +65,7 @@ impl DeskService {
         if self.context.keys.is_fenced(&kid) {
             return Err(ApiError::erased());
         }
-        if !purpose.is_empty() || rules.unconfirmed_since.is_some() || rules.lacks_policy {
+        if !purpose.is_empty() || rules.pause().is_some() || rules.lacks_policy {
             rules.permit_tenant(purpose)?;
         }
         Ok(kid)

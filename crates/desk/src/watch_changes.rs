@@ -83,7 +83,7 @@ impl DeskService {
         let policy = rules.settings.policy.as_ref();
         Ok(TenantRules {
             version: policy.map_or(0, |it| u64::from(it.version)) + rules.settings.reinstating_changes,
-            is_blocked: rules.unconfirmed_since.is_some() || rules.lacks_policy,
+            is_blocked: rules.pause().is_some() || rules.lacks_policy,
         })
     }
 

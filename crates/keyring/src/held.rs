@@ -12,6 +12,7 @@ pub struct HeldKey {
     kind: KeyKind,
     kid: Kid,
     generations: Vec<(u32, LockedKey)>,
+    inherited_lookup: Option<LockedKey>,
 }
 
 impl HeldKey {
@@ -21,7 +22,9 @@ impl HeldKey {
             .iter()
             .map(|generation| Ok((generation.generation, arena.store(&generation.key)?)))
             .collect::<Result<_, KeyringError>>()?;
+        let inherited = record.inherited.as_ref();
         Ok(Self {
+            inherited_lookup: inherited.map(|it| arena.store(&it.lookup)).transpose()?,
             kind: record.kind,
             kid: record.kid,
             generations,
@@ -47,6 +50,11 @@ impl HeldKey {
     /// decode.
     pub(crate) fn first(&self) -> Option<&LockedKey> {
         self.generations.first().map(|(_, key)| key)
+    }
+
+    /// The lookup key that it had before a move.
+    pub(crate) fn inherited_lookup(&self) -> Option<&LockedKey> {
+        self.inherited_lookup.as_ref()
     }
 
     /// The key of generation `number`.

@@ -22,7 +22,7 @@ mod shares;
 mod unsealed;
 mod verify;
 
-pub use create::{NewPerson, PreparedKey, UnusedNames};
+pub use create::{ArrivingKey, NewPerson, PreparedKey, UnusedNames};
 pub use deferred::{defer_shares, derive_share_keys, open_deferred};
 pub use epoch::{EpochPlan, PreparedEpoch};
 pub use error::KeyringError;
@@ -36,5 +36,5 @@ pub use scan_cache::{ScanCache, as_scan};
 pub use shares::{
     RefusedShare, ShareCombiner, root_commitments, share_among, share_with_absent, sharing_params,
 };
-pub use unsealed::{Conversation, Tenant, Unsealed};
+pub use unsealed::{ArrivingTenant, Conversation, DepartingKey, Tenant, Unsealed};
 pub use verify::VerifyError;

@@ -334,7 +334,8 @@ impl Node {
         let shared = &self.shared;
         let groups = self.shared.groups()?;
         let keys = Keys::new(Arc::clone(&shared.keyring), Arc::clone(&groups), &self.tasks);
-        let context = Arc::new(CallContext::new(shared, groups, keys, stopping));
+        let rules = Arc::clone(&self.service_state.rules);
+        let context = Arc::new(CallContext::new(shared, groups, keys, rules, stopping));
         let services = Services::start(shared, context, self.service_state.clone());
         self.rights.get_or_init(|| Arc::downgrade(&services.rights));
         self.indexer.get_or_init(|| Arc::downgrade(&services.indexer));

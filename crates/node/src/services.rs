@@ -20,6 +20,7 @@ use eunoe_desk::watch::InboxWatches;
 use eunoe_rights::accountability::AccountabilityService;
 use eunoe_rights::cases::CaseService;
 use eunoe_rights::erasure::ErasureService;
+use eunoe_rights::moving::MoveService;
 use eunoe_rights::policy::PolicyService;
 use eunoe_rights::requests::RequestService;
 use eunoe_rights::services::RightsServices;
@@ -52,6 +53,8 @@ pub struct Services {
     pub requests: Arc<RequestService>,
     /// Recipients, the access ledger, breaches, documents and reports.
     pub accountability: Arc<AccountabilityService>,
+    /// The moves of tenants between clusters.
+    pub moves: Arc<MoveService>,
     pub(crate) indexer: Arc<Indexer>,
     /// The access ledger.
     pub ledger: Arc<AccessLedger>,
@@ -81,6 +84,7 @@ impl Services {
             erasure: rights.erasure,
             requests: rights.requests,
             accountability: rights.accountability,
+            moves: rights.moves,
             indexer: desk.indexer,
             ledger: chat.ledger,
         }

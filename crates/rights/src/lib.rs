@@ -5,6 +5,7 @@ pub mod cascade;
 pub mod cases;
 pub mod clearance;
 pub mod erasure;
+pub mod moving;
 mod notifier;
 pub mod policy;
 pub mod requests;

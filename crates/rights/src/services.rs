@@ -11,6 +11,7 @@ use crate::accountability::AccountabilityService;
 use crate::cascade::ErasureCascade;
 use crate::cases::CaseService;
 use crate::erasure::ErasureService;
+use crate::moving::MoveService;
 use crate::notifier::Notifier;
 use crate::policy::PolicyService;
 use crate::requests::RequestService;
@@ -30,6 +31,8 @@ pub struct RightsServices {
     pub requests: Arc<RequestService>,
     /// Recipients, the access ledger, breaches, documents and reports.
     pub accountability: Arc<AccountabilityService>,
+    /// The moves of tenants between clusters.
+    pub moves: Arc<MoveService>,
 }
 
 impl RightsServices {
@@ -63,7 +66,9 @@ impl RightsServices {
         let accountability = connect!(AccountabilityService[
             context, gate, ledger, policies, retention, notifier, rights
         ]);
+        let moves = connect!(MoveService[context, gate, cipher, ledger, retention, notifier, erasure]);
         Self {
+            moves,
             policies,
             cases,
             rights,

@@ -23,6 +23,7 @@ import { PolicyService } from "./generated/eunoe/policy/v1/policy_pb.js";
 import { CaseService } from "./generated/eunoe/rights/v1/case_pb.js";
 import { ConsentService } from "./generated/eunoe/rights/v1/consent_pb.js";
 import { HoldService } from "./generated/eunoe/rights/v1/hold_pb.js";
+import { MoveService } from "./generated/eunoe/rights/v1/move_pb.js";
 import { bindChat, type Chat } from "./services/chat.js";
 import { bindDesk, type Desk } from "./services/desk.js";
 import { bindErasures, type Erasures } from "./services/erasure.js";
@@ -40,6 +41,7 @@ export interface Client {
   readonly subjects: Subjects;
   readonly cases: Service<typeof CaseService>;
   readonly holds: Service<typeof HoldService>;
+  readonly moves: Service<typeof MoveService>;
   readonly policies: Service<typeof PolicyService>;
   readonly recipients: Service<typeof RecipientService>;
   readonly ledger: Service<typeof LedgerService>;
@@ -83,6 +85,7 @@ export function createClient(pool: Pool): Client {
     subjects: bindSubjects(pool),
     cases: bind(pool, CaseService),
     holds: bind(pool, HoldService),
+    moves: bind(pool, MoveService),
     policies: bind(pool, PolicyService),
     recipients: bind(pool, RecipientService),
     ledger: bind(pool, LedgerService),

@@ -139,7 +139,10 @@ fn add_control(evidence: &mut Evidence, command: &Command<'_>) {
             RightsAction::Write(WriteRecords { writes, .. }) | RightsAction::PlaceHold { writes, .. } => {
                 evidence.contents.add_writes(writes);
             }
-            RightsAction::Pin { .. } | RightsAction::ReleaseHold(_) | RightsAction::ConfirmRestore => {}
+            RightsAction::Pin { .. }
+            | RightsAction::ReleaseHold(_)
+            | RightsAction::ConfirmRestore
+            | RightsAction::MarkErased(_) => {}
         }
     }
     add_commitments(evidence, command);

@@ -73,6 +73,9 @@ struct Arguments {
     /// Compare copies that are kept from the feed of changes with fresh reads instead.
     #[arg(long, conflicts_with_all = ["model", "rollbacks", "losses", "recoveries", "links", "cancellations", "keeping"])]
     mirror: bool,
+    /// Move the tenant in the middle of each sequence of the model instead, and continue on both sides.
+    #[arg(long, conflicts_with_all = ["model", "rollbacks", "losses", "recoveries", "links", "cancellations", "keeping", "mirror"])]
+    tenant_moves: bool,
     /// Print each seed's trace and client history.
     #[arg(long)]
     trace: bool,
@@ -100,6 +103,7 @@ impl Arguments {
             self.cancellations,
             self.keeping,
             self.mirror,
+            self.tenant_moves,
         ];
         !scenarios.contains(&true)
     }
@@ -113,6 +117,7 @@ fn run_seed(seed: u64, arguments: &Arguments, options: Options, coverage: &Cover
         false if arguments.cancellations => Vec::from_iter(model::cancelled::check(seed, options).err()),
         false if arguments.keeping => Vec::from_iter(model::keeping::check(seed, options).err()),
         false if arguments.mirror => Vec::from_iter(model::mirror::check(seed, options).err()),
+        false if arguments.tenant_moves => Vec::from_iter(model::moved::check(seed, options).err()),
         false if arguments.links => Vec::from_iter(outlast(seed, Trouble::of(seed), options).err()),
         false if arguments.recoveries => Vec::from_iter(lose_and_recover(seed).err()),
         false if arguments.rollbacks => {

@@ -23,6 +23,7 @@ use quick_cache::sync::Cache;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::moves::{MovingTenants, tenant_moving};
 use super::quota::Quota;
 use crate::records::Records;
 use crate::wire::timestamp;
@@ -38,6 +39,7 @@ pub struct CallContext {
     pub keys: Keys,
     /// The keys that were created lately, or have lost a child.
     pub changed_keys: Arc<ChangedKeys>,
+    moves: Arc<dyn MovingTenants>,
     pub(crate) peers: Peers,
     pub(crate) headroom: Arc<Headroom>,
     /// Limits each tenant's rate of calls.
@@ -51,10 +53,17 @@ pub struct CallContext {
 
 impl CallContext {
     /// Long-running calls end when `stopping` is cancelled.
-    pub fn new(shared: &NodeContext, groups: Arc<Groups>, keys: Keys, stopping: CancellationToken) -> Self {
+    pub fn new(
+        shared: &NodeContext,
+        groups: Arc<Groups>,
+        keys: Keys,
+        moves: Arc<dyn MovingTenants>,
+        stopping: CancellationToken,
+    ) -> Self {
         Self {
             groups,
             keys,
+            moves,
             changed_keys: Arc::clone(&shared.changed_keys),
             peers: shared.peers.clone(),
             headroom: Arc::clone(&shared.headroom),
@@ -73,8 +82,33 @@ impl CallContext {
         }
     }
 
-    /// Returns a tenant that has keys. A tenant without keys has no conversation to read or append to.
+    /// Returns a tenant that has keys. A tenant without keys has no conversation to read or append to. Nearly every call
+    /// starts here, so this refuses a tenant that is moving.
     pub async fn known_tenant(&self, id: &TenantId) -> ApiResult<Arc<Tenant>> {
+        let tenant = self.tenant_despite_move(id).await?;
+        self.refuse_move(tenant.key().kid()).await?;
+        Ok(tenant)
+    }
+
+    /// Fails if a tenant is moving, unless it is being erased.
+    pub async fn refuse_move(&self, tenant: Kid) -> ApiResult<()> {
+        let is_moving = || {
+            let is_in_use = !self.keys.is_fenced(&tenant);
+            ApiResult::Ok(is_in_use && self.moves.is_moving(self.records(), tenant)?)
+        };
+        if !is_moving()? {
+            return Ok(());
+        }
+        // The move may have just ended.
+        self.keys.barrier().await?;
+        match is_moving()? {
+            true => Err(tenant_moving()),
+            false => Ok(()),
+        }
+    }
+
+    /// Like [`Self::known_tenant`], for the move itself, for the ledger, and for what the erasure of the tenant needs.
+    pub async fn tenant_despite_move(&self, id: &TenantId) -> ApiResult<Arc<Tenant>> {
         let known = self.keys.known_tenant(id)?;
         if let Some(tenant) = known.filter(|tenant| !self.keys.is_fenced(&tenant.key().kid())) {
             return Ok(tenant);
@@ -156,9 +190,21 @@ impl CallContext {
 
     /// Like [`Self::start_call`], for a call that is already counted.
     pub async fn confirm_tenant(&self, tenant: &TenantId) -> ApiResult<Kid> {
+        let kid = self.current_tenant(tenant).await?;
+        self.refuse_move(kid).await?;
+        Ok(kid)
+    }
+
+    /// Like [`Self::start_call`], for a call that works [during a move](Self::tenant_despite_move).
+    pub async fn start_call_despite_move(&self, tenant: &TenantId) -> ApiResult<Kid> {
+        self.quota.take(tenant, 1)?;
+        self.current_tenant(tenant).await
+    }
+
+    async fn current_tenant(&self, tenant: &TenantId) -> ApiResult<Kid> {
         self.keys.barrier().await?;
         self.records().require_support().await?;
-        let kid = self.known_tenant(tenant).await?.key().kid();
+        let kid = self.tenant_despite_move(tenant).await?.key().kid();
         match self.keys.is_fenced(&kid) {
             true => Err(ApiError::precondition(
                 ApiError::erased().reason,

@@ -3,6 +3,7 @@
 pub mod caller;
 mod context;
 pub mod keyed;
+pub mod moves;
 pub mod permits;
 mod quota;
 mod random_id;

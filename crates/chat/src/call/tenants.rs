@@ -21,7 +21,13 @@ impl CallContext {
     /// Returns a tenant, which is created on first use.
     pub async fn tenant(&self, id: &TenantId) -> ApiResult<Arc<Tenant>> {
         let tenant = self.keys.tenant(id).await?;
-        let kid = tenant.key().kid();
+        self.refuse_move(tenant.key().kid()).await?;
+        self.remember_name(tenant.key().kid(), id).await?;
+        Ok(tenant)
+    }
+
+    /// Stores a tenant's name, unless this node has done so.
+    pub async fn remember_name(&self, kid: Kid, id: &TenantId) -> ApiResult<()> {
         if self.named.get(&kid).is_none()
             && self
                 .groups
@@ -37,7 +43,7 @@ impl CallContext {
                 }
             }
         }
-        Ok(tenant)
+        Ok(())
     }
 
     async fn store_name(&self, kid: Kid, id: &TenantId) -> ApiResult<()> {

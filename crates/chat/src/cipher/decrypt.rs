@@ -225,11 +225,22 @@ impl Cipher {
         id: &ConversationId,
         row: &Permitted<ConversationRow>,
     ) -> ApiResult<Option<String>> {
-        let MaybeErased::Ok(content) = self.decrypt_row(id, ROW_CONVERSATION, &row.sealed)? else {
-            return Ok(None);
-        };
-        let naming = Naming::decode(&content).map_err(Fault::from)?;
-        Ok(Some(naming.external_ref).filter(|reference| !reference.is_empty()))
+        let reference = self.naming(id, row)?.map(|it| it.external_ref);
+        Ok(reference.filter(|reference| !reference.is_empty()))
+    }
+
+    /// Decrypts the title and external reference of a conversation's row, unless they are erased.
+    pub(crate) fn naming(
+        &self,
+        id: &ConversationId,
+        row: &Permitted<ConversationRow>,
+    ) -> ApiResult<Option<Naming>> {
+        let content = self.decrypt_row(id, ROW_CONVERSATION, &row.sealed)?.ok();
+        Ok(content
+            .as_ref()
+            .map(Naming::decode)
+            .transpose()
+            .map_err(Fault::from)?)
     }
 
     /// Decrypts the references of a conversation's participants.

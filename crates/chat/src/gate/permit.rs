@@ -8,6 +8,7 @@ use eunoe_proto::rights::{PurposeDecision, PurposeState};
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{KeyRefs, Kid, TimeMs};
 
+use crate::call::moves::tenant_moving;
 use crate::storage::keeping::Removal;
 
 /// A tenant's rules.
@@ -25,14 +26,25 @@ pub struct Rules {
     pub is_active: bool,
     /// Set while a restore is unconfirmed: the time of the last change that it kept.
     pub unconfirmed_since: Option<TimeMs>,
+    /// Whether it is moving from or to this cluster.
+    pub is_moving: bool,
 }
 
 impl Rules {
+    /// Returns why nothing of the tenant may be processed or removed for now, if that is so.
+    pub fn pause(&self) -> Option<Refusal> {
+        match self.is_moving {
+            true => Some(Refusal::Moving),
+            false => self.unconfirmed_since.map(|_| Refusal::RestoreUnconfirmed),
+        }
+    }
+
     /// Whether they permit the same as others of their tenant. The quota does not count, because it lags anyway.
     pub(crate) fn is_same_version(&self, other: &Self) -> bool {
         self.settings_index == other.settings_index
             && self.is_active == other.is_active
             && self.unconfirmed_since == other.unconfirmed_since
+            && self.is_moving == other.is_moving
     }
 }
 
@@ -50,6 +62,8 @@ pub enum Involvement {
 /// Why processing is not permitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
+    /// The tenant is moving. The source would miss later decisions, and the target lacks some.
+    Moving,
     /// A restore may have lost withdrawals or restrictions.
     RestoreUnconfirmed,
     /// The node requires a policy, and the tenant has none.
@@ -66,7 +80,8 @@ pub enum Refusal {
 
 impl Refusal {
     /// All refusals.
-    pub(crate) const ALL: [Self; 6] = [
+    pub(crate) const ALL: [Self; 7] = [
+        Self::Moving,
         Self::PolicyRequired,
         Self::RestoreUnconfirmed,
         Self::Restricted,
@@ -94,6 +109,7 @@ pub fn is_permitted(checked: ApiResult<()>) -> ApiResult<bool> {
 impl From<Refusal> for ApiError {
     fn from(refusal: Refusal) -> Self {
         match refusal {
+            Refusal::Moving => tenant_moving(),
             Refusal::RestoreUnconfirmed => Self::precondition(
                 "RESTORE_UNCONFIRMED",
                 "the cluster was restored or a group recovered, and the tenant's DPO has not confirmed that",
@@ -154,8 +170,8 @@ impl Rules {
         name: &str,
         involvement: Involvement,
     ) -> Result<(), Refusal> {
-        if self.unconfirmed_since.is_some() {
-            return Err(Refusal::RestoreUnconfirmed);
+        if let Some(refusal) = self.pause() {
+            return Err(refusal);
         }
         if self.lacks_policy {
             return Err(Refusal::PolicyRequired);

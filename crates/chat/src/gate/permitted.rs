@@ -32,6 +32,11 @@ impl<T> Permitted<T> {
         Self(stored)
     }
 
+    /// For a tenant's move, which a DPO has started. What is withheld must move too, and is withheld in the target.
+    pub fn for_move(stored: T) -> Self {
+        Self(stored)
+    }
+
     /// For naming a person in the access ledger or in a breach's list, which account for earlier processing.
     pub(crate) fn for_accountability(stored: T) -> Self {
         Self(stored)

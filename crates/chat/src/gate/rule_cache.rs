@@ -14,6 +14,7 @@ use quick_cache::sync::Cache;
 
 use super::growth::{quota_left, usage_name};
 use super::permit::Rules;
+use crate::call::moves::MovingTenants;
 use crate::records::Records;
 
 /// Number of tenants whose rules are cached.
@@ -35,6 +36,12 @@ pub struct RuleCache {
     rules: Cache<Kid, Arc<Rules>>,
     /// `None` for a key without a status.
     statuses: ScanCache<Kid, Option<Arc<CachedStatus>>>,
+}
+
+impl MovingTenants for RuleCache {
+    fn is_moving(&self, records: Records<'_>, tenant: Kid) -> ApiResult<bool> {
+        Ok(self.rules(records, tenant)?.is_moving)
+    }
 }
 
 impl RuleCache {
@@ -98,6 +105,7 @@ impl RuleCache {
                 lacks_policy: false,
                 is_active: control::rights(view, &tenant)?.is_some(),
                 unconfirmed_since: control::unconfirmed_since(view, &tenant)?,
+                is_moving: control::is_moving(view, &tenant)?,
             };
             Ok::<_, Fault>((control::last_rule_change(view)?, record::get(view, &name)?, rules))
         })??;

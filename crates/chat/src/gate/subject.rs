@@ -64,8 +64,8 @@ impl Subject {
 /// Returns what identifies a person's key to a caller. It is a keyed hash, because the key's id outlives an erasure.
 pub fn generation(tenant: &Tenant, person: Kid) -> [u8; 16] {
     // Request ids use the same key, and are text, which never starts with this byte.
-    let name = [&b"\xffgeneration"[..], &person.0].concat();
-    tenant.lookup().message_id(&name).0
+    let name = [&b"\xffgeneration"[..], &tenant.lasting_id(person)].concat();
+    tenant.lasting_lookup().message_id(&name).0
 }
 
 impl PolicyGate {

@@ -209,7 +209,7 @@ impl PolicyGate {
         let status = self.status(rules, row.kid)?;
         let status = status.as_ref().map(|cached| &cached.status);
         let is_owner = row.kind == ParticipantKind::Visitor || cached.profile == Profile::Peer;
-        Ok(rules.unconfirmed_since.is_some()
+        Ok(rules.pause().is_some()
             || (permit::is_restricted(status) && !read.is_exempt(rules))
             || (is_owner
                 && rules

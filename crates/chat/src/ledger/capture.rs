@@ -39,7 +39,7 @@ impl AccessLedger {
         object: Object,
         purpose: &str,
     ) -> ApiResult<Option<Arc<Visit>>> {
-        let tenant = self.context.known_tenant(tenant_id).await?;
+        let tenant = self.context.tenant_despite_move(tenant_id).await?;
         let kid = tenant.key().kid();
         if self.gate.rules(kid)?.settings.policy.is_none() {
             return Ok(None);

@@ -126,7 +126,7 @@ impl AccessLedger {
         change: Change,
         purpose: &str,
     ) -> ApiResult<Option<Visit>> {
-        let tenant = self.context.known_tenant(tenant_id).await?;
+        let tenant = self.context.tenant_despite_move(tenant_id).await?;
         let kid = tenant.key().kid();
         let groups = &self.context.groups;
         if !groups

@@ -174,7 +174,7 @@ impl AccessLedger {
         let Some(day) = days.get(&kid).copied().flatten() else {
             return Ok(Plan::Postpone);
         };
-        let (name, entry) = entry::record(&*self.context.known_tenant(tenant_id).await?, key, tally);
+        let (name, entry) = entry::record(&*self.context.tenant_despite_move(tenant_id).await?, key, tally);
         Ok(Plan::Write(self.context.records().put(
             name,
             &[kid, day],
@@ -185,7 +185,7 @@ impl AccessLedger {
 
     /// Returns the key with which today's entries of a tenant expire.
     async fn day_key(&self, tenant_id: &TenantId) -> ApiResult<Kid> {
-        let tenant = self.context.known_tenant(tenant_id).await?;
+        let tenant = self.context.tenant_despite_move(tenant_id).await?;
         let (class, newest) = self.context.groups.control().with_view(|view| {
             let class = control::retention_class(view, &tenant.key().kid(), RETENTION_CLASS)?;
             Ok::<_, Fault>((class.unwrap_or_default(), control::newest_time(view)?))

@@ -9,7 +9,7 @@ use eunoe_proto::record::Reference;
 use eunoe_types::{Kid, Role, limits};
 
 use super::AccessLedger;
-use crate::call::keyed::keyed;
+use crate::call::keyed::lasting;
 use crate::gate::permitted::Permitted;
 use crate::gate::subject::Subject;
 use crate::storage::scan::Conversations;
@@ -108,7 +108,8 @@ impl AccessLedger {
 
 /// Describes a reader without their reference.
 pub fn accessor(tenant: &Tenant, role: &str, person: Option<Kid>) -> Accessor {
-    let pseudonym = person.map(|kid| hex::encode(&keyed(tenant, "reader", &[&kid.0])[..6]));
+    let pseudonym =
+        person.map(|kid| hex::encode(&lasting(tenant, "reader", &[&tenant.lasting_id(kid)])[..6]));
     Accessor {
         role: role.to_owned(),
         pseudonym: pseudonym.unwrap_or_default(),

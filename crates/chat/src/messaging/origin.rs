@@ -48,7 +48,9 @@ impl ChatService {
             return Ok(None);
         }
         // Request ids use the same key, and are text, which never starts with this byte.
-        let id = tenant.lookup().message_id(&[b"\xfforigin", origin].concat());
+        let id = tenant
+            .lasting_lookup()
+            .message_id(&[b"\xfforigin", origin].concat());
         let name = RecordName::new(Collection::ImportedLine, tenant.key().kid(), id.0);
         records.barriers(&name).await?;
         let Some(line) = records.fetch::<ImportedLine>(&name).await? else {
@@ -85,7 +87,9 @@ impl ChatService {
         if !records.supports(Capability::GroupRecovery).await? {
             return Ok(());
         }
-        let id = tenant.lookup().message_id(&[b"\xfffile", &file.id[..]].concat());
+        let id = tenant
+            .lasting_lookup()
+            .message_id(&[b"\xfffile", &file.id[..]].concat());
         let entry = Entry::Import(id, self.context.incarnation(groups.last_recovery())?);
         let journal = Journal {
             records,

@@ -6,6 +6,8 @@ use eunoe_core::record::{self, Collection, Expected, RecordName, RecordWrite};
 use eunoe_crypto::{KeyRef, KeyRefs};
 use eunoe_proto::record::{Job, Status};
 use eunoe_types::Kid;
+use prost::Message as _;
+use zeroize::Zeroizing;
 
 use super::{InControl, Opened, Records, not_encrypted};
 
@@ -35,7 +37,7 @@ impl Records<'_> {
             .keys
             .content_key_despite_fence(&refs)?
             .ok_or_else(ApiError::erased)?;
-        self.encrypt_with(&key, refs, name, expected, job)
+        self.encrypt_with(&key, refs, name, expected, &Zeroizing::new(job.encode_to_vec()))
     }
 
     fn get_despite_fence<T: InControl>(self, name: RecordName) -> ApiResult<Option<Opened<T>>> {

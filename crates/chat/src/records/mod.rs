@@ -17,7 +17,7 @@ use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, RightsAction, RightsCommand, WriteRecords};
 use eunoe_core::data::{self, Operation, RecordOf, RecordsUnder};
 use eunoe_core::record::{self, Expected, RecordName, RecordWrite, Sealed, StoredRecord, Written};
-use eunoe_crypto::{ContentKey, Entropy as _, KeyRefs, RecordAad, open, seal};
+use eunoe_crypto::{ContentKey, Entropy as _, KeyRefs, RecordAad, SecretBytes, open, seal};
 use eunoe_types::{ConversationId, ErrorCode, Fault, GroupId, Kid, Retry, limits};
 use prost::Message;
 use tokio::time::Instant;
@@ -48,7 +48,7 @@ macro_rules! mark {
 mark! { InControl:
     policy::{ProcessingPolicy},
     record::{CaseFacts, Deliveries, ErasureNote, Job, Settings, Status, StoredBreach, StoredDocument},
-    record::{Losses, StoredUsage, TenantName},
+    record::{Losses, Move, StoredUsage, TenantName},
     rights::{Case, Hold}
 }
 
@@ -290,17 +290,9 @@ impl<'a> Records<'a> {
         name: RecordName,
         StoredRecord { sealed, written }: StoredRecord,
     ) -> ApiResult<Opened<T>> {
-        let aad = RecordAad {
-            realm: self.keys.unsealed()?.realm(),
-            name: &name.key(),
-            version: sealed.version,
-        };
-        let damaged = |what| match self.group(&name) {
-            Some(group) => ApiError::from(group.damaged(Fault::broken(what))),
-            None => Fault::broken(what).into(),
-        };
-        let content = open(key, &aad, &sealed.envelope).map_err(|_| damaged("a record does not decrypt"))?;
-        let value = T::decode(content.expose()).map_err(|_| damaged("a record does not decode"))?;
+        let content = self.plaintext(key, &name, &sealed)?;
+        let value =
+            T::decode(content.expose()).map_err(|_| self.damaged(&name, "a record does not decode"))?;
         Ok(Opened {
             name,
             value,
@@ -308,6 +300,32 @@ impl<'a> Records<'a> {
             refs: sealed.refs,
             written,
         })
+    }
+
+    /// Like [`open_permitted`](Self::open_permitted), without decoding the content.
+    pub fn open_encoded(
+        self,
+        name: &Permitted<RecordName>,
+        sealed: &Sealed,
+    ) -> ApiResult<Option<SecretBytes>> {
+        let key = self.keys.content_key(&sealed.refs)?;
+        key.map(|key| self.plaintext(&key, name, sealed)).transpose()
+    }
+
+    fn plaintext(self, key: &ContentKey, name: &RecordName, sealed: &Sealed) -> ApiResult<SecretBytes> {
+        let aad = RecordAad {
+            realm: self.keys.unsealed()?.realm(),
+            name: &name.key(),
+            version: sealed.version,
+        };
+        open(key, &aad, &sealed.envelope).map_err(|_| self.damaged(name, "a record does not decrypt"))
+    }
+
+    fn damaged(self, name: &RecordName, what: &'static str) -> ApiError {
+        match self.group(name) {
+            Some(group) => group.damaged(Fault::broken(what)).into(),
+            None => Fault::broken(what).into(),
+        }
     }
 
     /// Encrypts a record under its owner's key and under `keys`, which must include the tenant's.
@@ -318,13 +336,24 @@ impl<'a> Records<'a> {
         expected: Expected,
         value: &impl Message,
     ) -> ApiResult<RecordWrite> {
+        self.put_encoded(name, keys, expected, &Zeroizing::new(value.encode_to_vec()))
+    }
+
+    /// Like [`put`](Self::put), for content that is the encoding of the collection's message.
+    pub fn put_encoded(
+        self,
+        name: RecordName,
+        keys: &[Kid],
+        expected: Expected,
+        content: &[u8],
+    ) -> ApiResult<RecordWrite> {
         let mut refs = Vec::with_capacity(keys.len() + 1);
         for kid in keys.iter().filter(|kid| **kid != name.owner).chain([&name.owner]) {
             refs.push(self.keys.key(*kid)?.ok_or_else(ApiError::erased)?.newest());
         }
         let refs = KeyRefs::new(refs).map_err(|_| not_encrypted())?;
         let key = self.keys.content_key(&refs)?.ok_or_else(ApiError::erased)?;
-        self.encrypt_with(&key, refs, name, expected, value)
+        self.encrypt_with(&key, refs, name, expected, content)
     }
 
     fn encrypt_with(
@@ -333,7 +362,7 @@ impl<'a> Records<'a> {
         refs: KeyRefs,
         name: RecordName,
         expected: Expected,
-        value: &impl Message,
+        content: &[u8],
     ) -> ApiResult<RecordWrite> {
         let mut version = [0; 8];
         SystemEntropy.fill(&mut version).map_err(|_| not_encrypted())?;
@@ -342,8 +371,7 @@ impl<'a> Records<'a> {
             name: &name.key(),
             version: u64::from_be_bytes(version),
         };
-        let content = Zeroizing::new(value.encode_to_vec());
-        let envelope = seal(key, &aad, &content, &mut SystemEntropy).map_err(|_| not_encrypted())?;
+        let envelope = seal(key, &aad, content, &mut SystemEntropy).map_err(|_| not_encrypted())?;
         let sealed = Sealed {
             version: aad.version,
             refs,
@@ -422,7 +450,10 @@ pub fn encode_command(groups: &Groups, tenant: Kid, action: RightsAction) -> Api
         RightsAction::Write(WriteRecords { writes, .. }) | RightsAction::PlaceHold { writes, .. } => {
             writes.len()
         }
-        RightsAction::Pin { .. } | RightsAction::ReleaseHold(_) | RightsAction::ConfirmRestore => 0,
+        RightsAction::Pin { .. }
+        | RightsAction::ReleaseHold(_)
+        | RightsAction::ConfirmRestore
+        | RightsAction::MarkErased(_) => 0,
     };
     let time = groups.clock().date_or_own();
     let command = Command::Rights(RightsCommand { tenant, time, action }).encode();

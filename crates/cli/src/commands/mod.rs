@@ -15,5 +15,6 @@ pub(crate) mod rights;
 pub(crate) mod setup;
 pub(crate) mod tenant;
 pub(crate) mod tenant_export;
+pub(crate) mod tenant_move;
 pub(crate) mod verify;
 pub(crate) mod witness;

@@ -7,6 +7,7 @@ mod case;
 mod consent;
 mod export;
 mod hold;
+mod moving;
 mod pages;
 mod policy;
 mod subject;

@@ -129,10 +129,13 @@ pub use retention::{
 pub use retention::{ConfirmTime, time_confirmations};
 pub use rights::adoption::{adopters, children, dependents};
 pub use rights::changes::{last_rule_change, rule_changes};
-pub use rights::command::{RightsAction, RightsCommand, WriteRecords};
-pub use rights::hold::{HoldRow, ListedHold, hold, holds, holds_of_person, is_pinned, is_pinned_by};
+pub use rights::command::{ErasedElsewhere, RightsAction, RightsCommand, WriteRecords};
+pub use rights::hold::{HoldRow, ListedHold, hold, holds, holds_of_person, is_pinned, is_pinned_by, pins};
 pub use rights::logged::logged;
-pub use rights::tenant::{RightsRow, has_unsaved_rights, rights, unconfirmed_since, unconfirmed_tenants};
+pub use rights::tenant::{
+    RightsRow, has_unsaved_rights, is_moving, is_paused, move_name, rights, unconfirmed_since,
+    unconfirmed_tenants,
+};
 pub use row::PageName;
 pub use row::{GenesisRow, KeyState, KeyStateRow, NodeRow, NodeState, PastIncarnation};
 pub use transparency::log_key::{LogKeyRow, NextLogKey, log_key, log_key_row};

@@ -219,6 +219,9 @@ impl NodeRow {
 }
 
 impl KeyStateRow {
+    /// The commitments of a key that another cluster has erased, and that this one never had.
+    pub(crate) const NO_COMMITMENT: [u8; 32] = [0; 32];
+
     pub(crate) fn key(kid: &Kid) -> Vec<u8> {
         table::key(table::KEY_STATE, &[kid.as_bytes()])
     }

@@ -48,6 +48,8 @@ pub enum Collection {
     Usage = 17,
     /// Marks a conversation whose reference has gone to a newer one. Its existence is its only content.
     FormerReference = 18,
+    /// A tenant's move between clusters. One in progress has an empty id, and a completed arrival has the move's.
+    Move = 19,
     /// A subject's past or current decision about a purpose.
     Decision = 32,
     /// A notice that a subject was shown.
@@ -99,6 +101,7 @@ impl Collection {
         Self::TenantName,
         Self::Usage,
         Self::FormerReference,
+        Self::Move,
         Self::Decision,
         Self::NoticeShown,
         Self::Attribute,
@@ -121,7 +124,7 @@ impl Collection {
 
     /// Whether the policy check reads the collection, so that nodes cache it.
     pub(crate) fn is_cached(self) -> bool {
-        matches!(self, Self::Settings | Self::Status | Self::Usage)
+        matches!(self, Self::Settings | Self::Status | Self::Usage | Self::Move)
     }
 
     /// Whether a write can hide or show messages of the record's owner, so that feeds must report their conversations.
@@ -129,7 +132,7 @@ impl Collection {
         match self {
             Self::Status => true,
             // They concern a whole tenant, for which a feed compares their version.
-            Self::Settings => false,
+            Self::Settings | Self::Move => false,
             Self::Policy
             | Self::Job
             | Self::Case

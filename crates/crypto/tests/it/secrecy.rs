@@ -37,6 +37,7 @@ fn debug_hides_keys_records_and_names() {
             created: TimeMs(1),
         }],
         flags: 0,
+        inherited: None,
         locator: None,
         blind: Some(key(BYTE)),
     };

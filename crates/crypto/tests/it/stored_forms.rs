@@ -3,10 +3,46 @@
 
 use crate::common::{REALM, Seeded, arena, key, key_ref};
 use eunoe_crypto::{
-    ChildKeys, IndexKind, IndexRecord, KeyGeneration, KeyKind, KeyRecord, KeyRefs, LocatorKey, MetaPage,
-    PageId, PageKeys, RootKey, SecretBytes, Tree,
+    ChildKeys, IndexKind, IndexRecord, Inherited, InheritedNames, KeyGeneration, KeyKind, KeyRecord, KeyRefs,
+    KidMask, LocatorKey, MetaPage, PageId, PageKeys, RootKey, SecretBytes, Tree,
 };
 use eunoe_types::{Encoder, Kid, TenantId, TimeMs};
+
+#[test]
+fn a_key_record_that_has_moved_ends_with_its_hash_keys() {
+    let mut record = KeyRecord {
+        kind: KeyKind::Tenant,
+        kid: Kid([0x0b; 16]),
+        created_epoch: 2,
+        generations: vec![KeyGeneration {
+            generation: 1,
+            key: key(0x11),
+            created: TimeMs(300),
+        }],
+        flags: 0,
+        inherited: None,
+        locator: None,
+        blind: None,
+    };
+    let own = hex::encode(record.encode().expose());
+    let names = InheritedNames {
+        locator: key(0x55),
+        tenant: TenantId::new("acme").expect("a name"),
+        mask: KidMask([0x66; 16]),
+    };
+    let of_tenant = format!("{}{}0461636d65", "55".repeat(32), "66".repeat(16));
+    for (names, rest) in [(None, String::new()), (Some(names), of_tenant)] {
+        let lookup = key(0x44);
+        record.inherited = Some(Inherited { lookup, names });
+        let encoded = record.encode();
+        assert_eq!(
+            hex::encode(encoded.expose()),
+            format!("{own}{}{rest}", "44".repeat(32))
+        );
+        let decoded = KeyRecord::decode(&encoded).expect("a record");
+        assert_eq!(decoded.encode().expose(), encoded.expose());
+    }
+}
 
 #[test]
 fn key_record_encoding_is_stable() {
@@ -21,6 +57,7 @@ fn key_record_encoding_is_stable() {
         created_epoch: 2,
         generations: vec![generation(1, 0x11), generation(3, 0x33)],
         flags: 0,
+        inherited: None,
         locator: None,
         blind: Some(key(0x77)),
     };
@@ -68,6 +105,7 @@ fn malformed_key_record_is_refused() {
             created: TimeMs(300),
         }],
         flags: 0,
+        inherited: None,
         locator: None,
         blind: None,
     };

@@ -1,18 +1,20 @@
 //! Key creation: builds a new key's record and index row, encrypted and ready to be proposed.
 
+mod moved;
 mod person;
 
 use eunoe_core::StateView;
 use eunoe_core::control::{self, NewKey, NewRow};
 use eunoe_crypto::{
-    Entropy, IndexKind, IndexRecord, KeyGeneration, KeyKind, KeyRecord, LeafName, Locator, PageId, RowHeader,
-    SecretBytes, SecretKey, key_commitment, subject_commitment,
+    Entropy, IndexKind, IndexRecord, Inherited, KeyGeneration, KeyKind, KeyRecord, LeafName, Locator, PageId,
+    RowHeader, SecretBytes, SecretKey, key_commitment, subject_commitment,
 };
-use eunoe_types::{Bucket, ConversationId, Kid, TimeMs};
+use eunoe_types::{Bucket, ConversationId, Kid, TenantId, TimeMs};
 
 use crate::unsealed::owner_of_reference;
 use crate::{KeyringError, Tenant, Unsealed};
 
+pub use moved::ArrivingKey;
 pub use person::{NewPerson, UnusedNames};
 
 /// The number of the first generation of every key.
@@ -71,19 +73,39 @@ struct KeySpec<'a> {
     kind: KeyKind,
     /// The key whose erasure also erases this one.
     parent: Option<Kid>,
-    /// If set, the new kid must be on the same shard as this key.
-    shard_of: Option<Kid>,
+    origin: Origin,
     tenant: &'a str,
     reference: &'a [u8],
     bucket: Option<Bucket>,
 }
 
+/// Where a key's id comes from.
+enum Origin {
+    /// It is random.
+    New,
+    /// It is random, on the same shard as this key.
+    Beside(Kid),
+    /// The key had this one in another cluster.
+    Moved(Kid, Option<Inherited>),
+}
+
 impl<'a> KeySpec<'a> {
+    fn tenant(name: &'a TenantId) -> Self {
+        Self {
+            kind: KeyKind::Tenant,
+            parent: None,
+            origin: Origin::New,
+            tenant: name.as_str(),
+            reference: b"",
+            bucket: None,
+        }
+    }
+
     fn subject(tenant: &'a Tenant, subject: &'a str) -> Self {
         Self {
             kind: KeyKind::Subject,
             parent: Some(tenant.key().kid()),
-            shard_of: None,
+            origin: Origin::New,
             tenant: tenant.id().as_str(),
             reference: subject.as_bytes(),
             bucket: None,
@@ -94,7 +116,7 @@ impl<'a> KeySpec<'a> {
         Self {
             kind: KeyKind::Subject,
             parent: Some(subject),
-            shard_of: None,
+            origin: Origin::New,
             tenant: tenant.id().as_str(),
             reference: name,
             bucket: None,
@@ -105,7 +127,7 @@ impl<'a> KeySpec<'a> {
         Self {
             kind: KeyKind::Conv,
             parent: Some(principal.unwrap_or(tenant.key().kid())),
-            shard_of: principal,
+            origin: principal.map_or(Origin::New, Origin::Beside),
             tenant: tenant.id().as_str(),
             reference,
             bucket: None,
@@ -133,18 +155,11 @@ impl Unsealed {
     pub fn new_tenant(
         &self,
         view: &dyn StateView,
-        tenant: &eunoe_types::TenantId,
+        tenant: &TenantId,
         now: TimeMs,
         entropy: &mut dyn Entropy,
     ) -> Result<Result<PreparedKey, Kid>, KeyringError> {
-        let spec = KeySpec {
-            kind: KeyKind::Tenant,
-            parent: None,
-            shard_of: None,
-            tenant: tenant.as_str(),
-            reference: b"",
-            bucket: None,
-        };
+        let spec = KeySpec::tenant(tenant);
         self.prepare(view, Some(self.tenant_slots(tenant)), spec, now, entropy)
     }
 
@@ -197,7 +212,7 @@ impl Unsealed {
         let spec = KeySpec {
             kind: KeyKind::Bucket,
             parent: Some(tenant.key().kid()),
-            shard_of: None,
+            origin: Origin::New,
             tenant: tenant.id().as_str(),
             reference: &name,
             bucket: Some(bucket),
@@ -286,8 +301,14 @@ impl Unsealed {
     ) -> Result<PreparedKey, KeyringError> {
         let mut kid = Kid::default();
         entropy.fill(&mut kid.0)?;
-        if let Some(shard_of) = spec.shard_of {
-            kid.0[0] = shard_of.shard().0;
+        let mut inherited = None;
+        match spec.origin {
+            Origin::New => {}
+            Origin::Beside(other) => kid.0[0] = other.shard().0,
+            Origin::Moved(same, hash_keys) => {
+                kid = same;
+                inherited = hash_keys;
+            }
         }
         let key = SecretKey::generate(entropy)?;
         let blind = SecretKey::generate(entropy)?;
@@ -313,6 +334,7 @@ impl Unsealed {
             flags: 0,
             locator: slot,
             blind: record_blind,
+            inherited,
         };
         let key_name = LeafName::Key(kid);
         let mut rows = vec![self.encrypt_row(view, &key_name, &record.encode(), entropy)?];

@@ -2,6 +2,7 @@
 
 mod names;
 mod search;
+mod tenant;
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -23,8 +24,8 @@ use crate::held::HeldKeys;
 use crate::pages::{Pages, page_name};
 use crate::{HeldKey, KeyringError, KeyringLimits, ScanCache};
 
-pub use names::Tenant;
 pub(crate) use names::owner_of_reference;
+pub use tenant::{ArrivingTenant, DepartingKey, Tenant};
 
 /// A conversation's own keys.
 pub struct Conversation {
@@ -330,7 +331,10 @@ impl Unsealed {
         let first = key
             .first()
             .ok_or_else(|| Fault::broken("a key record has no key"))?;
-        let lookup = LookupKey::derive(&self.arena, first)?;
+        let lookup = match key.inherited_lookup() {
+            Some(inherited) => LookupKey::inherited(&self.arena, inherited)?,
+            None => LookupKey::derive(&self.arena, first)?,
+        };
         let conversation = Arc::new(Conversation { key, lookup });
         self.conversations.insert(*id, conversation.clone());
         Ok(Some(conversation))

@@ -5,53 +5,15 @@ use std::sync::{Arc, PoisonError};
 
 use eunoe_core::record::{self, Collection, RecordName};
 use eunoe_core::{StateView, control};
-use eunoe_crypto::{EventKey, IndexKind, IndexRecord, LeafName, Locator, LocatorKey, LookupKey};
+use eunoe_crypto::{EventKey, IndexKind, IndexRecord, LeafName, Locator, LocatorKey};
 use eunoe_types::{Bucket, ConversationId, Fault, Kid, TenantId, limits};
 
-use super::Unsealed;
-use crate::{HeldKey, KeyringError};
-
-/// A tenant, with the keys needed to resolve its names.
-pub struct Tenant {
-    id: TenantId,
-    key: Arc<HeldKey>,
-    locators: LocatorKey,
-    lookup: LookupKey,
-}
-
-impl Tenant {
-    /// The tenant's name.
-    pub fn id(&self) -> &TenantId {
-        &self.id
-    }
-
-    /// The tenant's own key.
-    pub fn key(&self) -> &HeldKey {
-        &self.key
-    }
-
-    /// The key that erasure ids are derived from.
-    pub fn lookup(&self) -> &LookupKey {
-        &self.lookup
-    }
-
-    pub(crate) fn name_slots(&self, kind: IndexKind, name: &[u8]) -> impl Iterator<Item = Locator> {
-        name_slots(&self.locators, kind, &self.id, name)
-    }
-
-    /// Fails if the day's retention period has expired, because data stored for it would be erased
-    /// immediately.
-    pub(crate) fn check_day(&self, view: &dyn StateView, bucket: Bucket) -> Result<(), KeyringError> {
-        match control::is_day_expired(view, &self.key.kid(), bucket)? {
-            true => Err(KeyringError::DayOver),
-            false => Ok(()),
-        }
-    }
-}
+use super::{Tenant, Unsealed};
+use crate::KeyringError;
 
 /// The locators of a name's slots (docs/design/erasure.md, rule R9). They hold the key in use and earlier
 /// keys that are fenced. A slot becomes free with the re-key that erases its key.
-fn name_slots(
+pub(super) fn name_slots(
     locators: &LocatorKey,
     kind: IndexKind,
     tenant: &TenantId,
@@ -109,16 +71,7 @@ impl Unsealed {
         let Some(record) = self.record(view, kid)? else {
             return Ok(None);
         };
-        let key = Arc::new(HeldKey::new(&self.arena, &record)?);
-        let first = key
-            .first()
-            .ok_or_else(|| Fault::broken("a key record has no key"))?;
-        let tenant = Arc::new(Tenant {
-            id: id.clone(),
-            locators: LocatorKey::tenant(&self.arena, &self.locator_root, first)?,
-            lookup: LookupKey::derive(&self.arena, first)?,
-            key,
-        });
+        let tenant = Arc::new(Tenant::new(&self.arena, &self.locator_root, id, record)?);
         let mut tenants = self.tenants.write().unwrap_or_else(PoisonError::into_inner);
         if tenants.len() >= self.tenants_max {
             tenants.clear();

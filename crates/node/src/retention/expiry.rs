@@ -294,10 +294,10 @@ impl Round {
                 break;
             };
             let key = control::key_state(view, &target)?;
-            // What a hold or a restriction keeps, or may have kept before a restore, is not overdue.
+            // What a hold or a restriction keeps, or may keep after a restore or a move, is not overdue.
             let is_in_use = key.is_some_and(|key| key.state == KeyState::Active)
                 && !control::is_pinned(view, &target)?
-                && control::unconfirmed_since(view, &tenant)?.is_none();
+                && !control::is_paused(view, &tenant)?;
             if is_in_use && !self.kept.contains_key(&target) {
                 self.overdue_ms = self.overdue_ms.max(self.now.0 - end.0);
             }

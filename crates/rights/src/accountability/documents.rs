@@ -25,7 +25,7 @@ const DOCUMENTS_MAX: usize = 1_000;
 const LINE_BYTES_MAX: usize = 256;
 
 /// Returns the statement that the log commits to.
-pub(super) fn statement(tenant: &TenantId, document: &Document, salt: &[u8]) -> DocumentRecord {
+pub(crate) fn statement(tenant: &TenantId, document: &Document, salt: &[u8]) -> DocumentRecord {
     DocumentRecord {
         tenant: tenant.as_str().to_owned(),
         id: document.id.clone(),

@@ -3,7 +3,7 @@
 
 mod accesses;
 pub mod breach;
-mod documents;
+pub(crate) mod documents;
 pub(crate) mod recipients;
 pub mod reports;
 mod wording;

@@ -93,6 +93,8 @@ impl Cause {
 pub enum Obstacle {
     /// A restore is not confirmed.
     Restore,
+    /// The tenant is moving.
+    Move,
     /// A legal hold covers it.
     Hold,
     /// The tenant has a hold, and a data group does not respond.
@@ -109,7 +111,7 @@ impl Obstacle {
         match self {
             Self::Hold => Some(Keeper::Hold),
             Self::Restriction(person) => Some(Keeper::Restriction(person)),
-            Self::Restore | Self::Outage | Self::OpenRight => None,
+            Self::Restore | Self::Move | Self::Outage | Self::OpenRight => None,
         }
     }
 }
@@ -188,6 +190,11 @@ impl<'a> Clearance<'a> {
         let unconfirmed = control.with_view(|view| control::unconfirmed_since(view, &keeping.tenant))??;
         if cause.has(Duty::AwaitRestore) && unconfirmed.is_some() {
             return Ok(Err(Obstacle::Restore));
+        }
+        // The tenant's erasure ends what a move has left, and a remainder belongs to an erasure from before the move.
+        let is_moving = control.with_view(|view| control::is_moving(view, &keeping.tenant))??;
+        if is_moving && ![Cause::Tenant, Cause::Remainder].contains(&cause) {
+            return Ok(Err(Obstacle::Move));
         }
         let verdict = match cause == Cause::Idle {
             // Closing removes no message, so the owners of those have no say.

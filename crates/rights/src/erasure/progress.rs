@@ -95,7 +95,7 @@ impl ErasureService {
         token: Option<&str>,
     ) -> ApiResult<(Vec<ErasureView>, Option<String>)> {
         let before = token.map(decode_number).transpose()?;
-        let tenant = self.context.known_tenant(tenant).await?;
+        let tenant = self.context.tenant_despite_move(tenant).await?;
         self.context.keys.barrier().await?;
         let kid = tenant.key().kid();
         let control = self.context.groups.control();

@@ -140,7 +140,13 @@ impl ErasureService {
     ) -> ApiResult<ErasureResponse> {
         let started = Instant::now();
         self.context.quota.take(tenant_id, 1)?;
-        let tenant = self.context.known_tenant(tenant_id).await?;
+        let tenant = match request.target {
+            // It ends the copy that a move leaves in its source, or one that is incomplete in its target.
+            ErasureTarget::Tenant => self.context.tenant_despite_move(tenant_id).await?,
+            ErasureTarget::Subject(_) | ErasureTarget::Conversation(_) => {
+                self.context.known_tenant(tenant_id).await?
+            }
+        };
         // Resolve the name against current state: another node may have assigned it a new key.
         let current = Box::pin(self.pass_barriers(&request.target)).await?;
         let order = Order {
@@ -371,6 +377,13 @@ impl ErasureService {
                 (
                     Refusal::RestoreUnconfirmed.into(),
                     ApiError::precondition("RESTORE_UNCONFIRMED", message),
+                )
+            }
+            Obstacle::Move => {
+                let message = "the tenant has started to move; the erasure is recorded, and starts where the tenant is served next";
+                (
+                    Refusal::Moving.into(),
+                    ApiError::precondition("TENANT_MOVING", message),
                 )
             }
             Obstacle::Outage => {

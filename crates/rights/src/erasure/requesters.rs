@@ -6,6 +6,7 @@ use eunoe_chat::call::random_id;
 use eunoe_chat::call::requester::RequesterIdentity;
 use eunoe_chat::storage::cache::by_external_ref;
 use eunoe_chat::storage::naming::ConversationName;
+use eunoe_chat::storage::reach::Reach;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{self, ErasureRow};
 use eunoe_crypto::{KeyKind, RequesterKey};
@@ -101,7 +102,14 @@ impl ErasureService {
             ErasureTarget::Subject(_) => KeyKind::Subject,
         };
         let opening = self.commitment_opening(tenant, target, erasure.target)?;
-        Ok(erasure.kind == kind.tag() && opening.is_none_or(|opening| opening.opens()))
+        let is_named = match (opening, target) {
+            (Some(opening), ErasureTarget::Subject(subject)) if opening.is_unnamed() => {
+                let keys = self.gate.resolve(tenant, subject, Reach::Named)?;
+                keys.all().contains(&erasure.target)
+            }
+            (opening, _) => opening.is_none_or(|opening| opening.opens()),
+        };
+        Ok(erasure.kind == kind.tag() && is_named)
     }
 
     /// Returns whether a ticket proves that its bearer requested the erasure.

@@ -241,6 +241,9 @@ impl Notifier {
                 },
             );
         }
+        if item.is_erased_elsewhere {
+            return Ok(Readiness::Due(TimeMs(item.time_ms)));
+        }
         let is_old = item.time_ms + ORPHAN_MS < self.context.groups.clock().date_or_own().0;
         Ok(
             match self.context.erasure_row(&erasure_of(item)?)?.map(|row| row.state) {

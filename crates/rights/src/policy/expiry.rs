@@ -11,12 +11,7 @@ impl PolicyService {
     /// Returns the periods that apply. Like a retention rule, a shorter one waits a day, in which it can be corrected.
     pub(crate) fn expiry_at(&self, tenant: Kid, now: TimeMs) -> ApiResult<Expiry> {
         let rules = self.gate.rules(tenant)?;
-        let Some(policy) = rules
-            .settings
-            .policy
-            .as_ref()
-            .filter(|_| rules.unconfirmed_since.is_none())
-        else {
+        let Some(policy) = rules.settings.policy.as_ref().filter(|_| rules.pause().is_none()) else {
             return Ok(Expiry::default());
         };
         let mut expiry = policy.expiry.unwrap_or_default();

@@ -21,7 +21,7 @@ use crate::stored::reference_of;
 const TOKEN_ID_BYTES: usize = limits::RECORD_ID_BYTES_MAX - 1 - size_of::<Kid>();
 
 fn is_counted(collection: Collection) -> bool {
-    let stays = |value: Value| matches!(value.duties().moves, Duty::No(_));
+    let stays = |value: Value| matches!(value.duties().transfer, Duty::No(_));
     collection == Collection::Status || Value::of_records(collection).is_some_and(stays)
 }
 
@@ -31,7 +31,7 @@ fn add(values: &mut Vec<StoredValues>, value: Value) {
         None => values.push(StoredValues {
             kind: value.name().to_owned(),
             count: 1,
-            not_moved: match value.duties().moves {
+            not_moved: match value.duties().transfer {
                 Duty::By(_) => String::new(),
                 Duty::No(reason) => reason.to_owned(),
             },

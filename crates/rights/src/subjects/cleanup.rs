@@ -7,7 +7,7 @@ use eunoe_chat::records::conflict;
 use eunoe_chat::storage::keeping::{Keeping, Kept};
 use eunoe_chat::storage::pins;
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::control::KeyState;
+use eunoe_core::control::{self, KeyState};
 use eunoe_core::record::{Expected, RecordWrite};
 use eunoe_proto::rights::Cleanup;
 use eunoe_types::Kid;
@@ -20,8 +20,8 @@ use crate::stored::{job_name, stored_kid};
 /// How long a call waits for its cleanup. The control group's leader completes the rest.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// How long after its first pass a cleanup is repeated. Longer than a node tries to store a write that it has checked.
-const SECOND_PASS_MS: u64 = 60_000;
+/// Longer than a node tries to store a write that it has checked. A cleanup is repeated after this time.
+pub(crate) const WRITE_IN_FLIGHT_MS: u64 = 60_000;
 
 impl RightsService {
     /// Runs the jobs of a person's keys for a caller. The decision is in effect whatever happens here, so a
@@ -60,12 +60,17 @@ impl RightsService {
     }
 
     async fn try_job(&self, tenant: Kid, kid: Kid, cleanup: &mut Cleanup, kept: &mut Kept) -> ApiResult<()> {
+        let control = self.context.groups.control();
+        if control.with_view(|view| control::is_moving(view, &tenant))?? {
+            cleanup.pending = true;
+            return Ok(());
+        }
         let name = job_name(tenant, kid);
         let Some(job) = Box::pin(self.job_after_reinstatement(tenant, kid)).await? else {
             return Ok(());
         };
         let now = self.context.groups.clock().date_or_own();
-        if now.0.abs_diff(job.value.cleaned_ms) < SECOND_PASS_MS || self.context.keys.is_fenced(&kid) {
+        if now.0.abs_diff(job.value.cleaned_ms) < WRITE_IN_FLIGHT_MS || self.context.keys.is_fenced(&kid) {
             return Ok(());
         }
         if self.gate.awaits_confirmation(tenant)? {

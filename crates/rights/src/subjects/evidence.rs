@@ -100,21 +100,17 @@ impl RightsService {
     ) -> ApiResult<RecordName> {
         let time = stored_time(decision.time).0.to_be_bytes();
         let state = decision.state.to_be_bytes();
+        let tenant = self.context.known_tenant(tenant).await?;
         // The id must not reveal the decision, which the plaintext of a row key would.
         let unique = [
             b"\xffdecision",
-            &kid.0[..],
+            &tenant.lasting_id(kid)[..],
             &time,
             &state,
             decision.purpose.as_bytes(),
         ]
         .concat();
-        let unique = self
-            .context
-            .known_tenant(tenant)
-            .await?
-            .lookup()
-            .message_id(&unique);
+        let unique = tenant.lasting_lookup().message_id(&unique);
         Ok(RecordName::new(
             Collection::Decision,
             kid,

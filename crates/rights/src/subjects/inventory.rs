@@ -78,7 +78,7 @@ pub(crate) fn lifecycle(collection: Collection) -> Lifecycle {
             (Owner::Tenant, Evidence, End::WithOwner)
         }
         C::Case => (Owner::Tenant, Evidence, End::CaseExpiry),
-        C::ImportedLine | C::TenantName | C::Usage => (Owner::Tenant, Operation, End::WithOwner),
+        C::ImportedLine | C::TenantName | C::Usage | C::Move => (Owner::Tenant, Operation, End::WithOwner),
         C::Status => (Owner::Person, Enforcement, End::WithOwner),
         C::Decision | C::NoticeShown | C::Restriction => (Owner::Person, Evidence, End::WithOwner),
         C::CaseText => (Owner::Person, Evidence, End::CaseExpiry),

@@ -120,6 +120,10 @@ impl Runner {
             after = Some(last.clone());
             for (name, row) in page {
                 let tenant = name.owner;
+                if control.with_view(|view| control::is_moving(view, &tenant))?? {
+                    // Once the move has ended, the job counts as new.
+                    continue;
+                }
                 let version = row.sealed.version;
                 let known = earlier.get(&name).filter(|seen| seen.version == version);
                 let mut blocked_by = known.and_then(|seen| seen.blocked_by.clone());

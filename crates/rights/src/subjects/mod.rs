@@ -4,7 +4,7 @@
 //! protocol messages, so the calls here take and return those, and validate them themselves.
 
 pub(crate) mod attributes;
-mod cleanup;
+pub(crate) mod cleanup;
 mod consent;
 mod deferred;
 mod ended_purposes;

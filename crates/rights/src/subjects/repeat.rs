@@ -1,7 +1,7 @@
 //! Recognises a consent that no person has just given: the retry of a call, or the call of a page that has loaded
 //! again. It must not undo a withdrawal.
 
-use eunoe_chat::call::keyed::keyed;
+use eunoe_chat::call::keyed::lasting;
 use eunoe_chat::gate::permit;
 use eunoe_chat::messaging::NewConversation;
 use eunoe_cluster::api_error::ApiResult;
@@ -72,7 +72,7 @@ impl RightsService {
         let tenant = self.context.known_tenant(tenant).await?;
         let name = new.name();
         let is_stored = !has_unused_name && self.context.keys.known_conversation(&tenant, &name)?.is_some();
-        self.repeat(id_of(&keyed(&tenant, "start", &[&name])), is_stored)
+        self.repeat(id_of(&lasting(&tenant, "start", &[&name])), is_stored)
             .await
     }
 
@@ -88,7 +88,7 @@ impl RightsService {
             return Ok(Repeat::default());
         }
         let tenant = self.context.known_tenant(tenant).await?;
-        let hash = keyed(&tenant, "consent", &[request.request_id.as_bytes()]);
+        let hash = lasting(&tenant, "consent", &[request.request_id.as_bytes()]);
         self.repeat(id_of(&hash), false).await
     }
 

@@ -82,6 +82,11 @@ impl CommitmentOpening {
         subject_commitment(realm, kid, blind, &self.tenant, &self.reference) == self.commit
     }
 
+    /// Returns whether the commitment binds to no name, as that of a key which has moved here without its reference.
+    pub(crate) fn is_unnamed(&self) -> bool {
+        subject_commitment(&self.realm.0, &self.kid.0, self.blind.expose(), &self.tenant, b"") == self.commit
+    }
+
     /// Returns the ticket, or `None` if it would not open the commitment.
     pub(crate) fn ticket(&self, id: &ErasureId) -> Option<Ticket> {
         let kid = self.kid.0;

@@ -34,6 +34,8 @@ const CASE_WORKERS: &[Role] = &[Role::Dpo, Role::Platform];
 /// Roles that set rules and take decisions for the controller. A short retention period erases a lot of data,
 /// so a role that only writes must not be able to set one.
 const RULE_WRITERS: &[Role] = &[Role::Dpo];
+/// Roles that move a tenant: a DPO its rights, and a platform its content.
+const MOVERS: &[Role] = &[Role::Dpo, Role::Platform];
 /// Roles that read retention rules.
 const RULE_READERS: &[Role] = &[Role::Dpo, Role::Platform, Role::Auditor];
 /// Roles that list the tenants that their credential covers.
@@ -190,6 +192,16 @@ const METHODS: &[(&str, &[Row])] = &[
             ("ReleaseHold", RULE_WRITERS, Always, Other),
             ("ListHolds", RULE_WRITERS, Refusals, Personal),
             ("ListDeferredErasures", RULE_WRITERS, Refusals, Personal),
+        ],
+    ),
+    (
+        "eunoe.rights.v1.MoveService",
+        &[
+            ("StartMove", RULE_WRITERS, Always, Other),
+            ("CancelMove", RULE_WRITERS, Always, Other),
+            ("ExportMove", MOVERS, Always, Personal),
+            ("ImportMove", MOVERS, Always, Other),
+            ("FinishMove", MOVERS, Always, Other),
         ],
     ),
     (

@@ -1,5 +1,5 @@
-//! `eunoe.rights.v1`: `ConsentService`, `SubjectService`, `CaseService` and `HoldService`. This layer checks
-//! whom the caller may act for. The node validates the rest, because it stores the same messages.
+//! `eunoe.rights.v1`: `ConsentService`, `SubjectService`, `CaseService`, `HoldService` and `MoveService`. This layer
+//! checks whom the caller may act for. The node validates the rest, because it stores the same messages.
 
 use std::sync::Arc;
 
@@ -13,13 +13,14 @@ use eunoe_proto::rights::case_service_server::CaseService;
 use eunoe_proto::rights::consent_service_server::ConsentService;
 use eunoe_proto::rights::export_subject_response::Item;
 use eunoe_proto::rights::hold_service_server::HoldService;
+use eunoe_proto::rights::move_service_server::MoveService;
 use eunoe_proto::rights::rectify_message_request::Message;
 use eunoe_proto::rights::subject_service_server::SubjectService;
-use eunoe_rights::cases;
 use eunoe_rights::requests::RequestService;
 use eunoe_rights::subjects::RightsService;
 use eunoe_rights::subjects::export::stream::ExportItem;
 use eunoe_rights::subjects::rectify::Rectification;
+use eunoe_rights::{cases, moving};
 use eunoe_types::Role;
 use futures::StreamExt as _;
 
@@ -35,6 +36,7 @@ pub struct Rights {
     cases: Arc<cases::CaseService>,
     chat: Arc<ChatService>,
     requests: Arc<RequestService>,
+    moves: Arc<moving::MoveService>,
     faults: Faults,
 }
 
@@ -46,6 +48,7 @@ impl Rights {
             cases: Arc::clone(&node.cases),
             chat: Arc::clone(&node.chat),
             requests: Arc::clone(&node.requests),
+            moves: Arc::clone(&node.moves),
             faults,
         }
     }
@@ -328,5 +331,15 @@ service! {
         release_hold(ReleaseHoldRequest) -> ReleaseHoldResponse;
         list_holds(ListHoldsRequest) -> ListHoldsResponse;
         list_deferred_erasures(ListDeferredErasuresRequest) -> ListDeferredErasuresResponse;
+    }
+}
+
+service! {
+    MoveService, for Rights {
+        start_move(StartMoveRequest) -> StartMoveResponse in moves;
+        cancel_move(CancelMoveRequest) -> CancelMoveResponse in moves;
+        export_move(ExportMoveRequest, accessor) -> ExportMoveResponse in moves;
+        import_move(ImportMoveRequest, accessor) -> ImportMoveResponse in moves;
+        finish_move(FinishMoveRequest, accessor) -> FinishMoveResponse in moves;
     }
 }

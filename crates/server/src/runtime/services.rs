@@ -30,6 +30,7 @@ use eunoe_proto::policy::policy_service_server::PolicyServiceServer;
 use eunoe_proto::rights::case_service_server::CaseServiceServer;
 use eunoe_proto::rights::consent_service_server::ConsentServiceServer;
 use eunoe_proto::rights::hold_service_server::HoldServiceServer;
+use eunoe_proto::rights::move_service_server::MoveServiceServer;
 use eunoe_proto::rights::subject_service_server::SubjectServiceServer;
 use eunoe_store::LogEngine;
 use futures::future::{BoxFuture, FutureExt};
@@ -208,6 +209,7 @@ fn with_rights(routes: Routes, rights: Rights) -> Routes {
         .add_service(ConsentServiceServer::new(rights.clone()).max_decoding_message_size(REQUEST_BYTES_MAX))
         .add_service(SubjectServiceServer::new(rights.clone()).max_decoding_message_size(REQUEST_BYTES_MAX))
         .add_service(CaseServiceServer::new(rights.clone()).max_decoding_message_size(REQUEST_BYTES_MAX))
+        .add_service(MoveServiceServer::new(rights.clone()).max_decoding_message_size(REQUEST_BYTES_MAX))
         .add_service(HoldServiceServer::new(rights).max_decoding_message_size(REQUEST_BYTES_MAX))
 }
 
@@ -353,7 +355,7 @@ async fn client_service(
 /// Reports each service's health for as long as the node runs. Draining is reported before calls are
 /// rejected, so that clients can move to another node in time.
 async fn report_health(shared: Arc<NodeContext>, reporter: HealthReporter) -> Result<(), NodeError> {
-    const CONTENT: [&str; 15] = [
+    const CONTENT: [&str; 16] = [
         // The node as a whole.
         "",
         ChatServiceServer::<Chat>::NAME,
@@ -365,6 +367,7 @@ async fn report_health(shared: Arc<NodeContext>, reporter: HealthReporter) -> Re
         SubjectServiceServer::<Rights>::NAME,
         CaseServiceServer::<Rights>::NAME,
         HoldServiceServer::<Rights>::NAME,
+        MoveServiceServer::<Rights>::NAME,
         RecipientServiceServer::<Accountability>::NAME,
         LedgerServiceServer::<Accountability>::NAME,
         BreachServiceServer::<Accountability>::NAME,

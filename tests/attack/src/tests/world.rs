@@ -371,6 +371,7 @@ fn record(kind: KeyKind, kid: Kid, key: &SecretKey) -> KeyRecord {
             created: TimeMs(1),
         }],
         flags: 0,
+        inherited: None,
         locator: None,
         blind: None,
     }

@@ -21,6 +21,14 @@ fn a_cancelled_erasure_changes_nothing() {
 }
 
 #[test]
+fn both_sides_of_a_move_agree_with_the_model() {
+    for seed in 1..=3 {
+        model::moved::check(seed, Options::default())
+            .unwrap_or_else(|violation| panic!("seed {seed}: {violation}"));
+    }
+}
+
+#[test]
 fn what_is_protected_stays_and_what_is_due_goes() {
     for seed in 1..=3 {
         model::keeping::check(seed, Options::default())
@@ -41,6 +49,7 @@ fn the_model_makes_every_call_that_changes_rights() {
     let exempt = [
         ("RequestErasure", "the service's method is `erase`"),
         ("RectifyMessage", "it changes no right"),
+        ("RectifyAttribute", "it changes no right"),
         ("CreatePrivacyLink", "the simulator verifies no token"),
         ("OpenCase", "objections and reviews open the cases"),
         ("SetFileNumber", "it changes no right"),
@@ -50,7 +59,7 @@ fn the_model_makes_every_call_that_changes_rights() {
         ("ConfirmIdentity", "it changes no right"),
     ];
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let calls = ["calls.rs", "reads.rs"]
+    let calls = ["calls.rs", "moved.rs", "reads.rs"]
         .map(|name| fs::read_to_string(root.join("src/world/model").join(name)).unwrap());
     let calls = calls.concat().replace('_', "").replace("::", ".");
     for package in ["rights", "erasure"] {

@@ -7,6 +7,7 @@ mod holds;
 mod journeys;
 mod lagging;
 mod masking;
+mod moving;
 mod restore;
 mod restored_values;
 

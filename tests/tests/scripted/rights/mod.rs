@@ -16,6 +16,7 @@ mod gate;
 mod identity;
 mod keeping;
 mod linking;
+mod moving;
 mod policy;
 mod privacy_link;
 mod repeating;

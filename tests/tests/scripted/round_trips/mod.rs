@@ -46,14 +46,15 @@ fn every_method_of_a_platform_has_a_limit() {
     assert!(unlimited.is_empty(), "calls.toml lacks {unlimited:?}");
 }
 
-/// A node's first calls also store things that all later ones share, so this takes the lower count of two passes.
+/// A node's first calls also store things that all later ones share, and a periodic job can delay any one
+/// call. So this takes the lowest count of three passes.
 fn assert_within_limits(node: u64, limit: fn(&Call) -> u64) {
     run(async |cluster| {
         let tenant = Tenant::with_policy(cluster, "cities").await;
         spread_over_cities(cluster).await;
         let calls = calls::all();
         let mut counts = vec![u64::MAX; calls.len()];
-        for pass in 0..2 {
+        for pass in 0..3 {
             let mut session = Session::new(cluster, tenant.name, node, pass);
             for (call, count) in calls.iter().zip(&mut counts) {
                 let started = Instant::now();

@@ -52,6 +52,12 @@ fn removal(old: Option<CopyPosition>) -> Vec<Change> {
     Vec::from_iter(old.filter(|old| old.at.seq > Seq(0)).map(|_| Change::RemovedAll))
 }
 
+/// Whether an error means that no copy of the content may be kept. A move changes nobody's decision, so it only
+/// interrupts the feed.
+fn withholds(error: &ApiError) -> bool {
+    Refusal::caused(error) && error.reason != ApiError::from(Refusal::Moving).reason
+}
+
 impl ChatService {
     /// Returns the changes of a conversation after a position, which is empty if there is no copy.
     pub async fn changes(
@@ -81,7 +87,7 @@ impl ChatService {
         {
             Ok(read) if self.context.groups.is_in_use(id.kid())? => read,
             Ok(_) => return self.unreadable(id, old),
-            Err(error) if Refusal::caused(&error) => return self.unreadable(id, old),
+            Err(error) if withholds(&error) => return self.unreadable(id, old),
             Err(error) if error.code == ErrorCode::NotFound => {
                 return Ok(Changes {
                     changes: removal(old),
@@ -93,7 +99,7 @@ impl ChatService {
         // Nothing would report the release of a legal hold that admits an unlisted purpose.
         read.conversation().purpose(purpose)?;
         match Box::pin(self.readable_changes(tenant, caller, read, old)).await {
-            Err(error) if Refusal::caused(&error) => self.unreadable(id, old),
+            Err(error) if withholds(&error) => self.unreadable(id, old),
             changes => changes,
         }
     }

@@ -128,6 +128,7 @@ impl<'a> Keeping<'a> {
             | C::TenantName
             | C::Usage
             | C::FormerReference
+            | C::Move
             | C::Decision
             | C::NoticeShown
             | C::Restriction

@@ -17,7 +17,7 @@ use crate::groups::{Groups, SubmitError};
 /// Maximum queued callers.
 const QUEUE: usize = 4_096;
 /// Maximum keys per command, about 300 KiB.
-const COMMAND_KEYS: usize = 512;
+pub(super) const COMMAND_KEYS: usize = 512;
 /// Maximum commands that the leader has in flight. Their order does not matter.
 const IN_FLIGHT_MAX: usize = 32;
 

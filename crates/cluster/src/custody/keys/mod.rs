@@ -5,6 +5,7 @@
 
 mod creator;
 mod fences;
+mod moved;
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -15,7 +16,8 @@ use eunoe_core::StateView;
 use eunoe_core::control::KeyOutcome;
 use eunoe_crypto::{ContentKey, EventKey, KeyRefs, SecretKey};
 use eunoe_keyring::{
-    Conversation, HeldKey, Keyring, KeyringError, NewPerson, PreparedKey, Tenant, Unsealed, UnusedNames,
+    ArrivingTenant, Conversation, HeldKey, Keyring, KeyringError, NewPerson, PreparedKey, Tenant, Unsealed,
+    UnusedNames,
 };
 use eunoe_types::{Bucket, ConversationId, Kid, TenantId};
 use tokio::sync::Mutex;
@@ -71,6 +73,7 @@ pub struct FirstKeys {
 /// The name that a key is looked up by and created for.
 enum Name<'a> {
     Tenant(&'a TenantId),
+    ArrivingTenant(&'a TenantId, &'a ArrivingTenant),
     Subject(&'a Tenant, &'a str),
     /// A purpose key of a subject, by a name that is unique to one grant.
     Purpose(&'a Tenant, Kid, &'a [u8]),
@@ -414,7 +417,7 @@ impl Name<'_> {
     fn stripe(&self) -> usize {
         let mut hasher = DefaultHasher::new();
         match self {
-            Self::Tenant(id) => id.hash(&mut hasher),
+            Self::Tenant(id) | Self::ArrivingTenant(id, _) => id.hash(&mut hasher),
             Self::Subject(tenant, subject) => (tenant.id(), subject).hash(&mut hasher),
             Self::Purpose(_, subject, grant) => (subject, grant).hash(&mut hasher),
             Self::Bucket(tenant, name) => (tenant.id(), name).hash(&mut hasher),
@@ -433,6 +436,7 @@ impl Name<'_> {
         let entropy = &mut SystemEntropy;
         match self {
             Self::Tenant(id) => keys.new_tenant(view, id, now, entropy),
+            Self::ArrivingTenant(id, arriving) => keys.new_arriving_tenant(view, id, arriving, now, entropy),
             Self::Subject(tenant, subject) => keys.new_subject(view, tenant, subject, now, entropy),
             Self::Purpose(tenant, subject, grant) => {
                 keys.new_purpose(view, tenant, *subject, grant, now, entropy)

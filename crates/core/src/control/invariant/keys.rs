@@ -42,7 +42,7 @@ pub(super) fn key_state(
         }
         KeyState::Erased { epoch } => {
             let is_past_epoch = epoch_row(view)?.is_some_and(|row| *epoch < row.epoch);
-            is_past_epoch && key.parent.is_none()
+            (is_past_epoch || key.key_commit == KeyStateRow::NO_COMMITMENT) && key.parent.is_none()
         }
     };
     pass.expect(is_valid, Rule::KeyStates);

@@ -10,6 +10,7 @@ use super::row::{DEFAULT_CLASS, RetentionRow, passed_key};
 use crate::control::erasure::apply::fence;
 use crate::control::erasure::command::{REASON_RETENTION, RequestErasure};
 use crate::control::erasure::lookup;
+use crate::control::is_moving;
 use crate::control::query::{admitted, key_state};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::row::{KeyState, KeyStateRow};
@@ -45,6 +46,9 @@ pub(crate) fn put(txn: &mut Txn<'_>, new: &PutRetention<'_>) -> Result<Answer, F
     // Clocks may have gone back since the last command. The one-day grace period counts from the later time.
     let now = now.max(newest_time(txn)?);
     let leaf = record(txn, new, class, version + 1)?;
+    // The default rule never applied to the data of an arriving tenant.
+    let is_arriving = version == 0 && is_moving(txn, &new.tenant)?;
+    let current = current.filter(|_| !is_arriving);
     let row = RetentionRow {
         name: new.name.to_owned(),
         periods: new.periods,

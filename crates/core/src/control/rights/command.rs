@@ -3,7 +3,7 @@
 use eunoe_types::{DecodeError, Decoder, Encoder, HoldId, Kid, TimeMs, limits};
 
 use super::hold::HoldRow;
-use crate::encoding::{Field, Form};
+use crate::encoding::{Field, Form, List, fields};
 use crate::record::{RecordWrite, Writes};
 
 /// A command that concerns one tenant's records or legal holds.
@@ -46,6 +46,7 @@ impl Field<'_> for RightsCommand {
             }
             RightsAction::ReleaseHold(id) => drop(e.u8(4).fixed(id.as_bytes())),
             RightsAction::ConfirmRestore => drop(e.u8(5)),
+            RightsAction::MarkErased(keys) => List(limits::PIN_KEYS_MAX).put_as(keys, e.u8(7)),
         }
     }
 
@@ -76,6 +77,7 @@ impl Field<'_> for RightsCommand {
             },
             4 => RightsAction::ReleaseHold(HoldId(d.array()?)),
             5 => RightsAction::ConfirmRestore,
+            7 => RightsAction::MarkErased(List(limits::PIN_KEYS_MAX).take_as(d)?),
             unknown => return Err(DecodeError::UnknownTag(unknown)),
         };
         Ok(Self { tenant, time, action })
@@ -109,7 +111,21 @@ pub enum RightsAction {
     ReleaseHold(HoldId),
     /// Confirms the current incarnation for the tenant.
     ConfirmRestore,
+    /// Gives ids the state of erased keys, unless they have one. Only for a tenant that is moving, whose data still
+    /// refers to the keys that its source has erased.
+    MarkErased(Vec<ErasedElsewhere>),
 }
+
+/// A key that another cluster has erased.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ErasedElsewhere {
+    /// Its id here.
+    pub kid: Kid,
+    /// Whether it was a day's, so that its data has expired. Any other counts as a person's.
+    pub is_day: bool,
+}
+
+fields! { ErasedElsewhere { kid, is_day } }
 
 /// A batch of writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

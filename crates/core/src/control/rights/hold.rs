@@ -87,7 +87,7 @@ pub fn holds_of_person(view: &dyn StateView, kid: &Kid) -> Result<Vec<HoldId>, F
 }
 
 /// Returns the holds that pin a key, and whether each holds it as a person.
-pub(super) fn pins(view: &dyn StateView, kid: &Kid, rows_max: usize) -> Result<Vec<(HoldId, bool)>, Fault> {
+pub fn pins(view: &dyn StateView, kid: &Kid, rows_max: usize) -> Result<Vec<(HoldId, bool)>, Fault> {
     let rows = prefixed(view, &table::key(table::PIN, &[kid.as_bytes()]), rows_max)?;
     let pin = |(key, value): &Row| Ok((HoldId(part(key, 16)?), value == PERSON));
     rows.iter().map(pin).collect()

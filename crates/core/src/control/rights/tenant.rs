@@ -6,6 +6,7 @@ use crate::control::backup::sets::last_export;
 use crate::control::query::{epoch, genesis, index_of};
 use crate::control::scan::prefixed;
 use crate::encoding::row;
+use crate::record::{Collection, RecordName};
 use crate::state_view::decoded;
 use crate::{StateView, table};
 
@@ -43,6 +44,22 @@ pub fn unconfirmed_since(view: &dyn StateView, tenant: &Kid) -> Result<Option<Ti
         return Ok(None);
     };
     Ok((row.confirmed != incarnation(view)?).then_some(row.last_change))
+}
+
+/// The name of the record that a tenant has while it moves from or to this cluster.
+pub fn move_name(tenant: Kid) -> RecordName {
+    RecordName::new(Collection::Move, tenant, [])
+}
+
+/// Whether a tenant is moving from or to this cluster.
+pub fn is_moving(view: &dyn StateView, tenant: &Kid) -> Result<bool, Fault> {
+    Ok(view.get(&move_name(*tenant).key())?.is_some())
+}
+
+/// Whether nothing of a tenant may expire or be cleaned up. After a restore, a hold may be missing. During a move, that
+/// is true of the target, and the source must not change.
+pub fn is_paused(view: &dyn StateView, tenant: &Kid) -> Result<bool, Fault> {
+    Ok(unconfirmed_since(view, tenant)?.is_some() || is_moving(view, tenant)?)
 }
 
 /// Returns the number of tenants whose restore is unconfirmed.

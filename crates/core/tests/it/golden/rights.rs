@@ -1,6 +1,6 @@
 //! Golden commands, operations, replies and rows for records and legal holds.
 
-use eunoe_core::control::{self, Command, RightsAction, WriteRecords};
+use eunoe_core::control::{self, Command, ErasedElsewhere, RightsAction, WriteRecords};
 use eunoe_core::data::{self, DataMachine, Edit, KeySetRef, Operation, Section};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_types::{ConversationId, MessageId, TimeMs};
@@ -31,6 +31,10 @@ const COMMANDS: &[(&str, &str)] = &[
         "016441414141414141414141414141414141ac020468686868686868686868686868686868",
     ),
     ("confirm", "016441414141414141414141414141414141ac0205"),
+    (
+        "mark as erased",
+        "016441414141414141414141414141414141ac0207010000000150505050505050505050505001",
+    ),
 ];
 
 const OPERATIONS: &[(&str, &str)] = &[
@@ -120,12 +124,17 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
         are_people: true,
         keys: vec![kid(1)],
     };
+    let erased = ErasedElsewhere {
+        kid: kid(1),
+        is_day: true,
+    };
     vec![
         ("write", command(RightsAction::Write(batch))),
         ("place a hold", place(HOLD, kid(1))),
         ("pin", command(pin)),
         ("release", command(RightsAction::ReleaseHold(HOLD))),
         ("confirm", command(RightsAction::ConfirmRestore)),
+        ("mark as erased", command(RightsAction::MarkErased(vec![erased]))),
     ]
 }
 
@@ -200,5 +209,5 @@ fn rejections_and_collections_keep_their_numbers() {
         );
     }
     let tags: Vec<u8> = Collection::ALL.iter().map(|known| *known as u8).collect();
-    assert_eq!(tags, (1..=18).chain(32..=44).collect::<Vec<u8>>());
+    assert_eq!(tags, (1..=19).chain(32..=44).collect::<Vec<u8>>());
 }

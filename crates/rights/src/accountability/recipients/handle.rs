@@ -3,7 +3,7 @@
 //! person's reference nor their key.
 
 use eunoe_chat::call::caller::Caller;
-use eunoe_chat::call::keyed::keyed;
+use eunoe_chat::call::keyed::lasting;
 use eunoe_chat::gate::subject::Subject;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::hex_bytes::parse_hex;
@@ -18,19 +18,19 @@ use crate::accountability::AccountabilityService;
 use crate::subjects::attributes::check_count;
 
 fn masked(tenant: &Tenant, tag: &[u8], bytes: &[u8]) -> [u8; 16] {
-    let mut mask = keyed(tenant, "handle mask", &[tag]);
+    let mut mask = lasting(tenant, "handle mask", &[tag]);
     mask.iter_mut().zip(bytes).for_each(|(mask, byte)| *mask ^= byte);
     mask
 }
 
 fn seal(tenant: &Tenant, recipient: &str, kid: &[u8]) -> Vec<u8> {
-    let tag = keyed(tenant, "handle", &[recipient.as_bytes(), kid]);
+    let tag = lasting(tenant, "handle", &[recipient.as_bytes(), kid]);
     [tag, masked(tenant, &tag, kid)].concat()
 }
 
 /// Returns a recipient's handle for a key id.
-pub(super) fn handle(tenant: &Tenant, recipient: &str, kid: &[u8]) -> String {
-    hex::encode(seal(tenant, recipient, kid))
+pub(super) fn handle(tenant: &Tenant, recipient: &str, kid: Kid) -> String {
+    hex::encode(seal(tenant, recipient, &tenant.lasting_id(kid)))
 }
 
 /// Returns the key id in a handle that was made for this recipient.
@@ -38,8 +38,8 @@ fn open(tenant: &Tenant, recipient: &str, handle: &[u8; 32]) -> Option<Kid> {
     let kid = masked(tenant, &handle[..16], &handle[16..]);
     let expected = seal(tenant, recipient, &kid);
     // Comparing keyed hashes keeps the time of the comparison from revealing a valid prefix.
-    let blinded = |bytes: &[u8]| keyed(tenant, "handle check", &[bytes]);
-    (blinded(&expected) == blinded(handle)).then_some(Kid(kid))
+    let blinded = |bytes: &[u8]| lasting(tenant, "handle check", &[bytes]);
+    (blinded(&expected) == blinded(handle)).then(|| Kid(tenant.lasting_id(Kid(kid))))
 }
 
 impl AccountabilityService {
@@ -53,7 +53,7 @@ impl AccountabilityService {
         let tenant = self.context.known_tenant(tenant).await?;
         let kid = subject.kid()?;
         let recipients = self.gate.policy_of(subject.tenant)?.recipients.into_iter();
-        let handles = recipients.map(|it| (it.name.clone(), handle(&tenant, &it.name, &kid.0)));
+        let handles = recipients.map(|it| (it.name.clone(), handle(&tenant, &it.name, kid)));
         Ok(GetHandlesResponse {
             handles: handles.collect(),
         })

@@ -115,7 +115,7 @@ impl AccountabilityService {
                 country,
                 ..caller.clone()
             },
-            may_disclose: recipient.is_some() && !transfer_blocked && rules.unconfirmed_since.is_none(),
+            may_disclose: recipient.is_some() && !transfer_blocked && rules.pause().is_none(),
             size: size.min(PAGE_MAX),
             page: Vec::new(),
             bytes: 0,
@@ -278,7 +278,8 @@ impl Pull<'_> {
             }
         }
         let tenant = accountability.context.known_tenant(self.tenant_id).await?;
-        let mut handles = item.people.iter().map(|kid| handle(&tenant, self.name, kid));
+        let people = item.people.iter().filter_map(|kid| Kid::try_from(&kid[..]).ok());
+        let mut handles = people.map(|kid| handle(&tenant, self.name, kid));
         notification.handle = handles.next().unwrap_or_default();
         notification.linked_handles = handles.collect();
         self.page.push((opened.written.index, notification));

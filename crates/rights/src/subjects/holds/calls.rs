@@ -250,7 +250,7 @@ impl RightsService {
         request: ReleaseHoldRequest,
     ) -> ApiResult<ReleaseHoldResponse> {
         let id = HoldId(id16("hold_id", &request.hold_id)?);
-        let tenant = self.context.start_call(tenant).await?;
+        let tenant = self.context.start_call_despite_move(tenant).await?;
         if !self.finish_release(tenant, id).await? {
             return Err(ApiError::not_found(
                 "hold_id",
@@ -286,7 +286,7 @@ impl RightsService {
         tenant: &TenantId,
         _request: ListHoldsRequest,
     ) -> ApiResult<ListHoldsResponse> {
-        let tenant = self.context.start_call(tenant).await?;
+        let tenant = self.context.start_call_despite_move(tenant).await?;
         let mut rows = self
             .context
             .groups

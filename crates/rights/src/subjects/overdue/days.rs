@@ -28,7 +28,7 @@ pub(in crate::subjects) struct Left {
 /// Returns a tenant's day keys in use whose period has ended. A tenant without a binding write keeps none.
 fn expired_keys(view: &dyn StateView, tenant: &Kid) -> Result<Vec<Kid>, Fault> {
     let mut found = Vec::new();
-    if control::unconfirmed_since(view, tenant)?.is_some() || control::rights(view, tenant)?.is_none() {
+    if control::is_paused(view, tenant)? || control::rights(view, tenant)?.is_none() {
         return Ok(found);
     }
     'classes: for (class, _, _) in control::retentions(view, tenant)? {

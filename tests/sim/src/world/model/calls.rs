@@ -75,10 +75,12 @@ pub(super) fn name(purpose: Purpose) -> String {
     format!("{purpose:?}").to_lowercase()
 }
 
-pub(super) fn requester(by: By) -> RequesterIdentity {
-    RequesterIdentity {
-        name: format!("{by:?}"),
-        by_token: false,
+/// Returns the identity that the server gives a certificate or a person's token.
+pub(super) fn requester(by: By, subject: &str) -> RequesterIdentity {
+    match by {
+        By::Platform => RequesterIdentity::of_role(Role::Platform, false),
+        By::Dpo => RequesterIdentity::of_role(Role::Dpo, false),
+        By::Person => RequesterIdentity::of_user(subject),
     }
 }
 
@@ -287,7 +289,7 @@ impl Calls {
             }
             Op::Erase(_, wait) => return Box::pin(self.erase(by, who, wait, id)).await,
             Op::Cancel(_) => Box::pin(self.cancel(&id)).await?,
-            Op::Repeat | Op::Pull | Op::Days => {}
+            Op::Repeat | Op::Pull | Op::Days | Op::Move => {}
         }
         Ok(id)
     }
@@ -351,7 +353,7 @@ impl Calls {
     pub(super) async fn cancel(&self, id: &str) -> ApiResult<()> {
         let by = ErasureCanceller {
             caller: DPO.clone(),
-            person: requester(By::Dpo),
+            person: requester(By::Dpo, ""),
         };
         self.services
             .erasure
@@ -396,7 +398,7 @@ impl Calls {
         });
         self.services
             .rights
-            .close_case(&self.tenant, request, Some(requester(By::Dpo).name))
+            .close_case(&self.tenant, request, Some(requester(By::Dpo, "").name))
             .await
             .map(drop)
     }
@@ -419,6 +421,10 @@ impl Calls {
 
     /// Returns a request for an erasure that can be cancelled for longer than any sequence takes.
     pub(super) fn waiting_erasure(target: ErasureTarget, by: By) -> ErasureRequest {
+        let person = match &target {
+            ErasureTarget::Subject(subject) => requester(by, subject),
+            ErasureTarget::Conversation(_) | ErasureTarget::Tenant => requester(by, ""),
+        };
         ErasureRequest {
             target,
             request_id: String::new(),
@@ -429,7 +435,7 @@ impl Calls {
             includes_others: false,
             may_start: true,
             own_ids: by == By::Person,
-            person: requester(by),
+            person,
         }
     }
 

@@ -14,7 +14,7 @@ use super::sequence::{Sequence, Violation, ensure, verdict_of};
 use super::waiting::Queued;
 
 /// What a recipient knows, by handle.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Recipient {
     /// With the purpose.
     stopped: BTreeSet<(String, String)>,

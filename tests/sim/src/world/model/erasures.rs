@@ -15,6 +15,7 @@ pub(super) enum Stage {
 }
 
 /// An erasure that has not been cancelled.
+#[derive(Clone)]
 pub(super) struct Erasure {
     pub(super) id: String,
     pub(super) target: Id,
@@ -42,6 +43,20 @@ impl Erasure {
 impl Model {
     pub(super) fn erasure(&self, id: &str) -> Option<&Erasure> {
         self.erasures.iter().find(|it| it.id == id)
+    }
+
+    /// Gives all holds and erasures the ids that they have in the target of a move.
+    pub(super) fn rename(&mut self, renamed: impl Fn(&str) -> String) {
+        let holds = self.holds.iter_mut().map(|(id, _)| id);
+        let fences = self.people.iter_mut().filter_map(|it| it.fence.as_mut());
+        let erasures = self
+            .erasures
+            .iter_mut()
+            .flat_map(|it| it.later.iter_mut().chain([&mut it.id]));
+        holds
+            .chain(fences)
+            .chain(erasures)
+            .for_each(|id| *id = renamed(id));
     }
 
     /// Whether a person is restricted, on request or by a deferred erasure.

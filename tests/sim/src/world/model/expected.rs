@@ -24,6 +24,7 @@ pub(super) enum State {
 }
 
 /// An open case. An objection has a further entry for each person who comes to wait for it.
+#[derive(Clone)]
 pub(super) struct Case {
     pub(super) id: String,
     pub(super) person: Id,
@@ -34,6 +35,7 @@ pub(super) struct Case {
 }
 
 /// A message that was acknowledged.
+#[derive(Clone)]
 pub(super) struct Message {
     pub(super) chat: Chat,
     pub(super) person: Id,
@@ -66,7 +68,7 @@ pub(super) struct Served {
     pub(super) is_closed: bool,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Model {
     pub(super) people: Vec<Person>,
     pub(super) cases: Vec<Case>,
@@ -321,7 +323,7 @@ impl Model {
             Op::Release(_) => self.holds.retain(|(hold, _)| hold != id),
             Op::Cancel(_) => self.cancel(id),
             Op::Days => self.let_days_pass(),
-            Op::Start(..) | Op::Erase(..) | Op::Repeat | Op::Pull => {}
+            Op::Start(..) | Op::Erase(..) | Op::Repeat | Op::Pull | Op::Move => {}
         }
         self.has_unknown_ends |= matches!(op, Op::Hold(_) | Op::Erase(..) | Op::Link { .. });
     }

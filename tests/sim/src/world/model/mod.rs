@@ -10,6 +10,7 @@ mod expected;
 pub mod keeping;
 pub mod late_key;
 pub mod mirror;
+pub mod moved;
 mod ops;
 mod people;
 mod reads;
@@ -72,6 +73,11 @@ impl World {
         let sequences = (0..SEQUENCES)
             .map(|_| ops::sequence(&mut self.random, LENGTH))
             .collect();
+        self.check_sequences(sequences)
+    }
+
+    /// Runs sequences, and shortens one that ends with a violation.
+    fn check_sequences(&mut self, sequences: Vec<Vec<Step>>) -> Result<(), String> {
         let mut failure = match self.run_batch(sequences)? {
             Ok(()) => return Ok(()),
             Err(failure) => failure,
@@ -110,6 +116,8 @@ impl World {
             count: number,
             recipient: Default::default(),
             days: Default::default(),
+            may_move: true,
+            left_behind: Vec::new(),
         }
     }
 

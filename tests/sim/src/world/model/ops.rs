@@ -100,6 +100,8 @@ pub(super) enum Op {
     Pull,
     /// Lets two weeks pass, once all sequences have come this far.
     Days,
+    /// Moves the tenant, and continues on both sides.
+    Move,
 }
 
 impl Op {
@@ -129,7 +131,8 @@ impl Op {
             | Self::Widen
             | Self::Repeat
             | Self::Pull
-            | Self::Days => Vec::new(),
+            | Self::Days
+            | Self::Move => Vec::new(),
         }
     }
 

@@ -7,7 +7,7 @@ use super::waiting::Queued;
 /// A person's index in the model.
 pub(super) type Id = usize;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Person {
     pub(super) who: Who,
     /// Of the people with one reference, new data belongs to the one with the lowest.

@@ -52,7 +52,9 @@ impl Model {
             Op::Hold(who) => is_stored(who).and(refuse_if(person(who).is_err(), "ERASED")),
             Op::Close(_, Outcome::Refused) => self.may_overrule(id, actual),
             Op::Cancel(_) => self.may_cancel(id),
-            Op::Close(..) | Op::Release(_) | Op::Widen | Op::Repeat | Op::Pull | Op::Days => Ok(()),
+            Op::Close(..) | Op::Release(_) | Op::Widen | Op::Repeat | Op::Pull | Op::Days | Op::Move => {
+                Ok(())
+            }
         }
     }
 

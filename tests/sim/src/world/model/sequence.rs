@@ -7,6 +7,7 @@ use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control::{ErasureRow, ErasureState};
 use eunoe_proto::rights::PurposeState;
 use eunoe_types::{ErrorCode, TenantId, TimeMs, limits};
+use futures::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
 
 use super::calls::{Calls, reference};
@@ -46,6 +47,7 @@ pub(super) fn verdict_of<T>(result: ApiResult<T>) -> ApiResult<Result<T, &'stati
 }
 
 /// A sequence in progress.
+#[derive(Clone)]
 pub(super) struct Sequence {
     pub(super) caller: Caller,
     pub(super) nodes: Vec<Node>,
@@ -57,6 +59,10 @@ pub(super) struct Sequence {
     pub(super) days: (Option<Arc<()>>, CancellationToken),
     /// The number of calls so far, which selects the next node.
     pub(super) count: usize,
+    /// False in the source of a move.
+    pub(super) may_move: bool,
+    /// The erasures that took place in the source of a move, and that this tenant therefore does not know.
+    pub(super) left_behind: Vec<String>,
 }
 
 impl Sequence {
@@ -65,16 +71,34 @@ impl Sequence {
         self.call(|calls| async move { calls.put_policy("A purpose").await })
             .await
             .map_err(|it| (0, it))?;
-        for (at, step) in steps.iter().enumerate() {
-            Box::pin(self.step_and_compare(*step, steps[..at].last().copied()))
-                .await
-                .map_err(|it| (at + 1, it))?;
-            if self.model.is_undescribed {
-                return Ok(());
+        self.run_from(steps, 0).await
+    }
+
+    /// Like [`run`](Self::run), after the steps before `first`.
+    pub(super) fn run_from(
+        mut self,
+        steps: &[Step],
+        first: usize,
+    ) -> BoxFuture<'_, Result<(), (usize, Violation)>> {
+        Box::pin(async move {
+            for (at, step) in steps.iter().enumerate().skip(first) {
+                if matches!(step.1, Op::Move) && self.may_move {
+                    match Box::pin(self.fork_by_move()).await.map_err(|it| (at + 1, it))? {
+                        Some(target) => return self.run_both(target, steps, at + 1).await,
+                        None => continue,
+                    }
+                }
+                let previous = steps[..at].iter().rfind(|(_, op)| !matches!(op, Op::Move));
+                Box::pin(self.step_and_compare(*step, previous.copied()))
+                    .await
+                    .map_err(|it| (at + 1, it))?;
+                if self.model.is_undescribed {
+                    return Ok(());
+                }
             }
-        }
-        let ended = Box::pin(self.end_every_block()).await;
-        ended.map_err(|it| (steps.len(), format!("at the end, {it}")))
+            let ended = Box::pin(self.end_every_block()).await;
+            ended.map_err(|it| (steps.len(), format!("at the end, {it}")))
+        })
     }
 
     pub(super) async fn call<T, F>(
@@ -168,7 +192,10 @@ impl Sequence {
         match (op, op.people().first().and_then(|who| model.current(*who))) {
             (Op::Close(number, _), _) => nth(model.cases.iter().map(|it| &it.id).collect(), number),
             (Op::Release(number), _) => nth(model.holds.iter().map(|(id, _)| id).collect(), number),
-            (Op::Cancel(number), _) => nth(model.erasures.iter().map(|it| &it.id).collect(), number),
+            (Op::Cancel(number), _) => {
+                let id = nth(model.erasures.iter().map(|it| &it.id).collect(), number);
+                id.filter(|id| !self.left_behind.contains(id))
+            }
             (Op::Start(_, request), Some(id)) => Some(format!("start-{id}-{request}")),
             // A status names one objection, so of two that were linked, each needs its own key.
             (Op::Erase(..), Some(id)) if Purpose::ALL.iter().any(|it| model.open_objections(id, *it) > 1) => {

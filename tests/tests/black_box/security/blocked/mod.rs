@@ -3,6 +3,7 @@
 //! the ledger, so a new RPC fails here until `requests.rs` can fill its request.
 
 mod calls;
+mod moving;
 mod person;
 mod read_costs;
 mod references;
@@ -164,7 +165,12 @@ async fn call_in_every_state(protocol: Protocol) {
 async fn call_all(node: &Node, state: State) -> Vec<String> {
     let mut failures = Vec::new();
     let mut unchanged = None;
-    for (number, method) in node.methods().iter().enumerate() {
+    for (number, method) in node
+        .methods()
+        .iter()
+        .enumerate()
+        .filter(|(_, it)| !is_of_move(it))
+    {
         let person = match unchanged.take() {
             Some(person) if !Person::needs_more(method) => person,
             Some(_) | None => Box::pin(Person::create(node, state, number, method)).await,
@@ -203,6 +209,11 @@ async fn call_all(node: &Node, state: State) -> Vec<String> {
         unchanged = Some(person).filter(|_| !has_changed && !Person::needs_more(method));
     }
     failures
+}
+
+/// A move stops the whole tenant, and carries what is blocked too. `moving.rs` covers that state.
+fn is_of_move(method: &MethodDescriptor) -> bool {
+    method.parent_service().name() == "MoveService"
 }
 
 fn is_exempt_name(method: &MethodDescriptor, role: &str, canary: Canary) -> bool {

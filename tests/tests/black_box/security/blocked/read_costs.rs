@@ -218,7 +218,13 @@ async fn ten_times_the_data_makes_no_job_and_no_dpo_call_read_more_rows() {
     world.add_people(PEOPLE).await;
     world.pass_days(3, SETTLE).await;
     let mut calls = Vec::new();
-    for method in world.node.methods().to_vec() {
+    for method in world
+        .node
+        .methods()
+        .to_vec()
+        .into_iter()
+        .filter(|it| !super::is_of_move(it))
+    {
         calls.extend(world.rows_of_call(&method).await.map(|rows| (method, rows)));
     }
     assert!(calls.iter().any(|(method, _)| method.name() == "RequestErasure"));

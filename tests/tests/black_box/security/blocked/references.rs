@@ -128,7 +128,8 @@ fn every_method_with_a_reference_has_a_row() {
     {
         for method in service.methods().filter(|it| has_reference(&it.input())) {
             // These need no tenant. `rights::identity` covers the first, and `rights::values` the second.
-            let is_covered = ["RevokeTokens", "ListAuditEvents"].contains(&method.name());
+            // A move resolves no reference: it names people by their keys.
+            let is_covered = ["RevokeTokens", "ListAuditEvents", "ImportMove"].contains(&method.name());
             assert!(
                 is_covered || TABLE.iter().any(|row| row.0 == method.name()),
                 "{}",

@@ -28,7 +28,7 @@ fn a_tenants_export_carries_or_counts_every_kind_of_value() {
         let result = shop.run("export -o out/all.jsonl").await;
         let dump = Dump::read(&cluster.dir().join("out"));
         let left_out = &result["left_out"];
-        let moves = |value: Value| matches!(value.duties().moves, Duty::By(_));
+        let moves = |value: Value| matches!(value.duties().transfer, Duty::By(_));
         assert_eq!(all(|it| dump.has(it)), all(moves));
         let is_counted = |it: Value| left_out["values"][it.name()].as_u64() > Some(0);
         // Audit events are the cluster's records and not the tenant's, so the export has no count of them.

@@ -8,6 +8,7 @@ use crate::control::erasure::apply::fence;
 use crate::control::erasure::lookup;
 use crate::control::erasure::query::reinstated;
 use crate::control::erasure::row::frozen_key;
+use crate::control::is_moving;
 use crate::control::keys::command::NewKey;
 use crate::control::query::{epoch, page_generation};
 use crate::control::reply::{Answer, KeyOutcome, Rejection, Reply};
@@ -113,6 +114,8 @@ impl Creation {
         }
         if let (Some(tenant), Some(bucket)) = (&key.parent, key.bucket)
             && retention::is_day_expired(txn, tenant, bucket)?
+            // A hold or a restriction may keep an expired day of an arriving tenant.
+            && !is_moving(txn, tenant)?
         {
             return Ok(Some(KeyOutcome::DayExpired));
         }

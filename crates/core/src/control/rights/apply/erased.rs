@@ -1,11 +1,14 @@
-//! Deletes the records and adoptions of erased keys.
+//! Deletes the records and adoptions of erased keys, and marks the keys that another cluster has erased.
 
-use eunoe_types::{Fault, Kid, limits};
+use eunoe_types::{Bucket, Day, Fault, KeyKind, Kid, RetentionClass, limits};
 
+use super::Answer;
 use crate::control::erasure::row::{child_key, kid_of};
 use crate::control::rights::adoption::{adopter_key, adopters};
 use crate::control::rights::changes;
-use crate::control::rights::tenant::RightsRow;
+use crate::control::rights::command::ErasedElsewhere;
+use crate::control::rights::tenant::{RightsRow, is_moving};
+use crate::control::{KeyState, KeyStateRow, Rejection, Reply};
 use crate::record::{self, Collection, RecordName};
 use crate::{Txn, table};
 
@@ -43,4 +46,37 @@ pub(in crate::control) fn sweep(txn: &mut Txn<'_>) -> Result<(), Fault> {
         txn.delete(due);
     }
     Ok(())
+}
+
+/// Stores the states of keys that the source of a move has erased. A key without a state would count as one that this
+/// node has yet to apply.
+pub(super) fn mark(txn: &mut Txn<'_>, tenant: &Kid, keys: &[ErasedElsewhere]) -> Result<Answer, Fault> {
+    if !is_moving(txn, tenant)? {
+        return Ok(Err(Rejection::RecordConflict));
+    }
+    for key in keys {
+        let name = KeyStateRow::key(&key.kid);
+        if txn.contains(&name)? {
+            continue;
+        }
+        let kind = if key.is_day {
+            KeyKind::Bucket
+        } else {
+            KeyKind::Subject
+        };
+        let row = KeyStateRow {
+            kind: kind.tag(),
+            state: KeyState::Erased { epoch: 0 },
+            parent: None,
+            commit: KeyStateRow::NO_COMMITMENT,
+            key_commit: KeyStateRow::NO_COMMITMENT,
+            created_leaf: 0,
+            bucket: key.is_day.then_some(Bucket {
+                class: RetentionClass::default(),
+                day: Day(0),
+            }),
+        };
+        txn.put(name, row.encode());
+    }
+    Ok(Ok(Reply::Done))
 }

@@ -28,5 +28,6 @@ pub(in crate::control) fn apply(
         RightsAction::Pin { id, are_people, keys } => holds::pin(txn, command, id, keys, *are_people),
         RightsAction::ReleaseHold(id) => holds::release(txn, command, id),
         RightsAction::ConfirmRestore => records::confirm_restore(txn, command),
+        RightsAction::MarkErased(keys) => erased::mark(txn, &command.tenant, keys),
     }
 }

@@ -1,7 +1,8 @@
 //! Versions of records, their erasure, the list of changes, and restores.
 
 use eunoe_core::control::{
-    self, Command, REASON_RETENTION, Rejection, Reply, RightsAction, StartIncarnation, WriteRecords,
+    self, Command, ErasedElsewhere, KeyState, REASON_RETENTION, Rejection, Reply, RightsAction,
+    StartIncarnation, WriteRecords,
 };
 use eunoe_core::record::{Collection, Expected, RecordName};
 use eunoe_types::{TimeMs, limits};
@@ -20,6 +21,27 @@ fn commands_are_rejected_before_version_7() {
     let reply = group.propose(&write(vec![put(&status(0), Expected::Any, 1)]));
     assert_eq!(reply, Reply::Rejected(Rejection::WrongVersion));
     assert_eq!(version(&group.rows, &status(0)), None);
+}
+
+#[test]
+fn only_a_moving_tenant_marks_keys_as_erased_and_only_unknown_ones() {
+    let mut group = upgraded(1);
+    let keys = [kid(0), kid(9)].map(|kid| ErasedElsewhere { kid, is_day: false });
+    let mark = command(RightsAction::MarkErased(keys.to_vec()));
+    assert_eq!(group.propose(&mark), Reply::Rejected(Rejection::RecordConflict));
+    let start = write(vec![put(&control::move_name(TENANT), Expected::Absent, 1)]);
+    assert_eq!(group.propose(&start), Reply::Done);
+    assert_eq!(group.propose(&mark), Reply::Done);
+    let states = keys.map(|key| {
+        control::key_state(&group.rows, &key.kid)
+            .expect("reads")
+            .map(|row| row.state)
+    });
+    assert_eq!(
+        states,
+        [Some(KeyState::Active), Some(KeyState::Erased { epoch: 0 })]
+    );
+    assert_valid(&group);
 }
 
 #[test]

@@ -87,6 +87,7 @@ impl Model {
             | Op::Widen
             | Op::Repeat
             | Op::Pull
+            | Op::Move
             | Op::Days => unreachable!("no plan has {op:?}"),
         }
     }

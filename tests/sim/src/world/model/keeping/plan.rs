@@ -21,6 +21,8 @@ pub(super) enum Call {
     CloseChat(usize),
     /// Lets two weeks pass.
     Days,
+    /// Moves the tenant, and continues in the target.
+    Move,
 }
 
 #[derive(Clone)]
@@ -37,6 +39,9 @@ impl Plan {
         let days_at = calls.len() + LENGTH / 2;
         calls.extend((0..LENGTH).map(|_| call(random)));
         calls.insert(days_at, Call::Days);
+        if random.random_ratio(1, 2) {
+            calls.insert(random.random_range(days_at / 2..calls.len()), Call::Move);
+        }
         let do_messages_expire = random.random();
         let retention = RetentionPeriods {
             message_days: if do_messages_expire { 1 } else { 365 },

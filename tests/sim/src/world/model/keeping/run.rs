@@ -16,6 +16,7 @@ use eunoe_types::{ConversationId, KeyRefs, Seq, limits};
 use tokio::time::sleep;
 
 use super::super::calls::{Calls, PLATFORM, message, name, request};
+use super::super::moved::renamed;
 use super::super::ops::{By, Chat, Op, PEOPLE, Who};
 use super::super::sequence::{Sequence, Violation, ensure, verdict_of};
 use super::expected::{Conversation, Fate, Model, Value};
@@ -94,6 +95,7 @@ impl Run {
             Call::Rights(op) => self.decide(op).await,
             Call::Redact(number) => self.redact(number).await,
             Call::CloseChat(number) => self.close(number).await,
+            Call::Move => Box::pin(self.move_tenant()).await,
             Call::Days => {
                 self.sequence.days.0 = None;
                 self.sequence.days.1.cancelled().await;
@@ -102,6 +104,19 @@ impl Run {
                 Ok(())
             }
         }
+    }
+
+    async fn move_tenant(&mut self) -> Result<(), Violation> {
+        let moved = self.sequence.copy_by_move().await?;
+        let (target, mask) = moved.map_err(|reason| format!("a move was refused with {reason}"))?;
+        self.sequence.tenant = target;
+        for conversation in &mut self.model.conversations {
+            conversation.id = ConversationId(mask.apply(conversation.id.0));
+        }
+        for (id, _) in &mut self.model.holds {
+            *id = renamed(mask, id);
+        }
+        Ok(())
     }
 
     async fn decide(&mut self, op: Op) -> Result<(), Violation> {
