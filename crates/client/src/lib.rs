@@ -111,13 +111,13 @@ pub mod types {
         NoticeShown, ObjectToPurposeRequest, ObjectToPurposeResponse, OpenCaseRequest, OpenCaseResponse,
         PlaceHoldRequest, PlaceHoldResponse, ProcessingFacts, PurposeDecision, PurposeState,
         RecordConsentRequest, RecordConsentResponse, RecordDecisionRequest, RecordDecisionResponse,
-        RecordNoticeShownRequest, RecordNoticeShownResponse, RectifyMessageRequest, RectifyMessageResponse,
-        ReleaseHoldRequest, ReleaseHoldResponse, RequestReviewRequest, RequestReviewResponse,
-        RestrictSubjectRequest, RestrictSubjectResponse, Restriction, RestrictionGround,
-        SetAttributesRequest, SetAttributesResponse, SetFileNumberRequest, SetFileNumberResponse,
-        StartConversationRequest, StartConversationResponse, StoredData, StoredValues, SubjectStatus,
-        WithdrawConsentRequest, WithdrawConsentResponse, export_subject_response, place_hold_request,
-        rectify_message_request,
+        RecordNoticeShownRequest, RecordNoticeShownResponse, RectifyAttributeRequest,
+        RectifyAttributeResponse, RectifyMessageRequest, RectifyMessageResponse, ReleaseHoldRequest,
+        ReleaseHoldResponse, RequestReviewRequest, RequestReviewResponse, RestrictSubjectRequest,
+        RestrictSubjectResponse, Restriction, RestrictionGround, SetAttributesRequest, SetAttributesResponse,
+        SetFileNumberRequest, SetFileNumberResponse, StartConversationRequest, StartConversationResponse,
+        StoredData, StoredValues, SubjectStatus, WithdrawConsentRequest, WithdrawConsentResponse,
+        export_subject_response, place_hold_request, rectify_message_request,
     };
     pub use prost_types::Timestamp;
 }

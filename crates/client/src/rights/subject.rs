@@ -14,6 +14,8 @@ calls! {
         /// Replaces a message's content on behalf of the controller, also in a closed conversation and under
         /// restriction. Generates a random request id if it is empty.
         rectify_message(RectifyMessageRequest.request_id) -> RectifyMessageResponse;
+        /// Replaces or deletes a stored attribute for a case with a confirmed identity (role dpo).
+        rectify_attribute(RectifyAttributeRequest) -> RectifyAttributeResponse;
         /// Restricts the processing of a person's data (GDPR Art. 18). The data is kept, but neither served
         /// nor added to.
         restrict_subject(RestrictSubjectRequest) -> RestrictSubjectResponse;

@@ -57,6 +57,12 @@ impl SubjectService for Subjects {
     async fn rectify_message(&self, _: Request<RectifyMessageRequest>) -> Answer<RectifyMessageResponse> {
         Err(Status::unimplemented("not scripted"))
     }
+    async fn rectify_attribute(
+        &self,
+        _: Request<RectifyAttributeRequest>,
+    ) -> Answer<RectifyAttributeResponse> {
+        Err(Status::unimplemented("not scripted"))
+    }
 
     async fn restrict_subject(&self, _: Request<RestrictSubjectRequest>) -> Answer<RestrictSubjectResponse> {
         Err(Status::unimplemented("not scripted"))

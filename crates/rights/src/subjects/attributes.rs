@@ -45,7 +45,7 @@ pub(crate) fn check_count(count: usize) -> ApiResult<()> {
 }
 
 /// Checks an attribute, and returns what is stored of it. An empty value deletes it.
-fn minimised(purpose: &Purpose, given: &Attribute) -> ApiResult<Attribute> {
+pub(super) fn minimised(purpose: &Purpose, given: &Attribute) -> ApiResult<Attribute> {
     if !purpose.attributes.contains(&given.name) {
         return Err(ApiError {
             reason: "ATTRIBUTE_UNDECLARED",
@@ -148,6 +148,17 @@ async fn replaced(
     Ok((lost.collect(), latest.unwrap_or_default()))
 }
 
+/// Checked attributes of one purpose that are about to be stored.
+pub(super) struct AttributeChange<'a> {
+    pub(super) purpose: &'a Purpose,
+    /// An empty value deletes its attribute.
+    pub(super) attributes: Vec<Attribute>,
+    /// The recipient that wrote them back, and so needs no update.
+    pub(super) source: Option<&'a str>,
+    /// Whose decision removes the old values.
+    pub(super) removal: Removal,
+}
+
 impl RightsService {
     /// Stores attributes, all or none.
     pub async fn set_attributes(
@@ -178,7 +189,7 @@ impl RightsService {
         let rules = self.gate.rules(subject.tenant)?;
         self.gate
             .permit(&rules, subject.current_key(), &purpose.name, Involvement::Owner)?;
-        let mut attributes = all_minimised(purpose, given)?;
+        let attributes = all_minimised(purpose, given)?;
         let bytes = attributes.iter().map(|attribute| attribute.value.len()).sum();
         if bytes > 0 {
             let admitted = self.gate.admit(subject.tenant, Growth::Anywhere(bytes));
@@ -188,9 +199,31 @@ impl RightsService {
             }
             self.gate.ensure_key(&mut subject).await?;
         }
-        let keys = self.attribute_keys(&subject, purpose).await?;
+        let change = AttributeChange {
+            purpose,
+            attributes,
+            source,
+            removal: rules.removal_by_change(&purpose.name),
+        };
+        self.write_attributes(&subject, change, caller).await
+    }
+
+    /// Stores attributes that the caller has permitted, and returns what was stored.
+    pub(super) async fn write_attributes(
+        &self,
+        subject: &Subject,
+        change: AttributeChange<'_>,
+        caller: &Caller,
+    ) -> ApiResult<Vec<Attribute>> {
+        let AttributeChange {
+            purpose,
+            mut attributes,
+            source,
+            removal,
+        } = change;
+        let keys = self.attribute_keys(subject, purpose).await?;
         self.ledger
-            .note_attribute_change(&subject, caller, &purpose.name, source)
+            .note_attribute_change(subject, caller, &purpose.name, source)
             .await?;
         // A wrong value must not return if it finds the person or leaves the cluster. Others, such as the current
         // page, change too often to make a re-key due.
@@ -203,7 +236,6 @@ impl RightsService {
             tenant: subject.tenant,
             owner,
         };
-        let removal = rules.removal_by_change(&purpose.name);
         let attempt = || async {
             let unkept = verdict(journal(kid), removal).await?;
             let unkept = unkept.map_err(|_| permit::Refusal::Restricted)?;
@@ -226,10 +258,10 @@ impl RightsService {
                     false => records.put(name, &keys, Expected::Any, &attribute)?,
                 });
             }
-            writes.extend(self.ledger.reference_write(&subject, &purpose.name, &keys)?);
+            writes.extend(self.ledger.reference_write(subject, &purpose.name, &keys)?);
             writes.extend(
                 self.notifier
-                    .update_notifications(&subject, purpose, &keys, source)
+                    .update_notifications(subject, purpose, &keys, source)
                     .await?,
             );
             Loss::commit_attributes(journal(kid), &lost, is_binding, writes, unkept).await?;
@@ -239,7 +271,7 @@ impl RightsService {
         // The person's other keys must not keep a value that this call replaces.
         for other in self
             .gate
-            .keys(&subject, Reach::Named)?
+            .keys(subject, Reach::Named)?
             .without_waiting(Waiting::Reconciled)
             .into_iter()
             .skip(1)

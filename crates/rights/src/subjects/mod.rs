@@ -26,6 +26,7 @@ mod objection;
 mod obsolete;
 mod overdue;
 pub mod rectify;
+mod rectify_attribute;
 mod reinstate;
 mod reinstate_conversations;
 mod repeat;

@@ -159,6 +159,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("GetInventory", CASE_WORKERS, Refusals, Other),
             ("ExportSubject", ERASERS, Always, Personal),
             ("RectifyMessage", WRITERS, Refusals, Other),
+            ("RectifyAttribute", RULE_WRITERS, Always, Other),
             ("RestrictSubject", ERASERS, ByDpo, Other),
             ("LiftRestriction", CASE_WORKERS, Always, Other),
             ("ObjectToPurpose", ERASERS, ByEffect, Other),

@@ -307,6 +307,7 @@ service! {
         export_subject(ExportSubjectRequest) -> [ExportSubjectResponse] as ExportSubjectStream
             = export(caller, body);
         rectify_message(RectifyMessageRequest) -> RectifyMessageResponse = rectify(caller, body);
+        rectify_attribute(RectifyAttributeRequest, accessor) -> RectifyAttributeResponse;
         find_subjects(FindSubjectsRequest) -> FindSubjectsResponse = find(caller, body);
         describe_subject(DescribeSubjectRequest) -> DescribeSubjectResponse = describe(caller, body);
         create_privacy_link(CreatePrivacyLinkRequest) -> CreatePrivacyLinkResponse = link(caller, body);

@@ -19,6 +19,7 @@ mod linking;
 mod moving;
 mod policy;
 mod privacy_link;
+mod rectification;
 mod repeating;
 mod restriction;
 mod settling;

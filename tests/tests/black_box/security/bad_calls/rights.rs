@@ -64,6 +64,7 @@ const METHODS: &[(&str, &str)] = &[
     (rights!("SubjectService/GetSubject"), "dpo platform subject"),
     (rights!("SubjectService/ExportSubject"), "platform subject"),
     (rights!("SubjectService/RectifyMessage"), "platform"),
+    (rights!("SubjectService/RectifyAttribute"), "dpo"),
     (rights!("SubjectService/RestrictSubject"), "dpo platform subject"),
     (rights!("SubjectService/LiftRestriction"), "dpo platform"),
     (rights!("SubjectService/ObjectToPurpose"), "dpo platform subject"),

@@ -48,6 +48,7 @@ const PREREQUISITES: [(&[&str], &str, &str, &str); 8] = [
             "ConfirmIdentity",
             "ExtendCase",
             "GetCase",
+            "RectifyAttribute",
             "SetFileNumber",
         ],
         "case_id",
@@ -121,6 +122,9 @@ impl<'a> Person<'a> {
                 _ => person.run(producer, &[]).await.text(source),
             };
             person.ids.push((field, id));
+        }
+        if method.name() == "RectifyAttribute" {
+            person.run("ConfirmIdentity", &[]).await;
         }
         state.enter(&person).await;
         person

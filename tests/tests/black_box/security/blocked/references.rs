@@ -83,6 +83,7 @@ const TABLE: &[Row] = &[
     ("AddParticipant", "subject", Agent, [Serves, Serves, Serves, Creates, Creates]),
     ("RemoveParticipant", "subject", Agent, [Serves, Fails, Serves, Fails, Fails]),
     ("RectifyMessage", "about", Agent, [Passes, Passes, Passes, Creates, Creates]),
+    ("RectifyAttribute", "subject", Visitor, [Passes, Passes, Passes, Fails, Fails]),
     ("RecordNoticeShown", "subject", Visitor, [Passes, Passes, Passes, Creates, Creates]),
     ("RecordConsent", "subject", Visitor, [Passes, Passes, Passes, Fails, Fails]),
     ("WithdrawConsent", "subject", Visitor, [Passes, Passes, Passes, Passes, Fails]),
@@ -238,6 +239,12 @@ async fn effect(node: &Node, number: usize, (method, field, whom, _): &Row, rela
         ("scope", Fill::Number(1)),
     ];
     fields.extend((*method == "SearchMessages").then_some(("conversation", Fill::Unset)));
+    if *method == "RectifyAttribute" {
+        let opened = person.run("OpenCase", &[("subject", Fill::text(&name))]).await;
+        let case = ("case_id", Fill::Text(opened.text("id")));
+        person.run("ConfirmIdentity", std::slice::from_ref(&case)).await;
+        fields.push(case);
+    }
     let (key, was_readable) = observe().await;
     let response = person.attempt(method, &fields).await;
     match observe().await {

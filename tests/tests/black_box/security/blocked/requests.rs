@@ -142,7 +142,7 @@ impl Request<'_> {
             ("WatchInbox", _, "position") => self.known("position"),
             (_, "conversation", "id") => self.known("conversation_id"),
             (_, "attachment", "id") => self.known("attachment_id"),
-            (_, "attributes", "name") => Fill::text("email"),
+            (_, "attributes", "name") | ("RectifyAttribute", _, "name") => Fill::text("email"),
             (_, _, "position") | (_, "attachment", "size") => Fill::Unset,
             (_, _, "tenant") => Fill::Text(person.state.tenant()),
             (_, _, "subject" | "person") => Fill::Text(person.canary(Canary::Name)),
