@@ -6,14 +6,14 @@ use eunoe_proto::cluster::{
     AddNodeRequest, ChangeNodeKeyRequest, CheckClusterRequest, CheckClusterResponse, CheckStopRequest,
     CheckStopResponse, Clock, ConfirmTimeRequest, DeclareNodeRequest, DecommissionNodeRequest,
     DescribeCallerRequest, DescribeCallerResponse, DescribeNodeRequest, DescribeNodeResponse, DocumentKind,
-    DrainNodeRequest, DrainReplicasRequest, GetStatusRequest, GetStatusResponse, LimitDistanceRequest,
-    ListNodesRequest, ListRevocationsRequest, ListRevocationsResponse, ListShardsRequest, MoveReplicaRequest,
-    Node, PromoteNodeRequest, ReadmitNodeRequest, RecordDocumentRequest, RecordSiteRequest,
-    RecordTransferRequest, RecoverGroupRequest, RecoverGroupResponse, RemoveNodeRequest, Replication,
-    RevokeKeyRequest, RevokeKeyResponse, RevokeTokensRequest, RevokeTokensResponse, RotateRootRequest,
-    RotateRootResponse, SealRequest, SetLeaderSiteRequest, SetNodeAddressRequest, SetReplicasRequest,
-    ShardRange, SplitGroupsRequest, SuspendNodeRequest, SuspensionReason, TransferLeaderRequest,
-    TransferLeaderResponse, UnsealRequest,
+    DrainNodeRequest, DrainReplicasRequest, GetLoadHistoryRequest, GetLoadHistoryResponse, GetStatusRequest,
+    GetStatusResponse, LimitDistanceRequest, ListNodesRequest, ListRevocationsRequest,
+    ListRevocationsResponse, ListShardsRequest, MoveReplicaRequest, Node, PromoteNodeRequest,
+    ReadmitNodeRequest, RecordDocumentRequest, RecordSiteRequest, RecordTransferRequest, RecoverGroupRequest,
+    RecoverGroupResponse, RemoveNodeRequest, Replication, RevokeKeyRequest, RevokeKeyResponse,
+    RevokeTokensRequest, RevokeTokensResponse, RotateRootRequest, RotateRootResponse, SealRequest,
+    SetLeaderSiteRequest, SetNodeAddressRequest, SetReplicasRequest, ShardRange, SplitGroupsRequest,
+    SuspendNodeRequest, SuspensionReason, TransferLeaderRequest, TransferLeaderResponse, UnsealRequest,
 };
 
 use crate::channels::Connection;
@@ -88,6 +88,14 @@ impl<'a> Cluster<'a> {
             |checked: &CheckStopResponse| checked.outdated,
         )
         .await
+    }
+
+    /// Returns the load of the whole cluster in the last hour, as one node saw it.
+    pub async fn load_history(&self) -> Result<GetLoadHistoryResponse, ClientError> {
+        let rpc = |channel, request| async move { stub(channel).get_load_history(request).await };
+        self.client
+            .call(Repeat::Safe, GetLoadHistoryRequest {}, rpc)
+            .await
     }
 
     /// Returns all nodes, including removed ones.

@@ -191,12 +191,12 @@ pub mod cluster_types {
     pub use eunoe_proto::cluster::{
         AddNodeRequest, BackupKind, BackupSet, BackupStatus, CheckStopResponse, Clock, ConfirmTimeRequest,
         CreateBackupResponse, DeclareNodeRequest, DecommissionNodeRequest, DescribeCallerResponse,
-        DescribeNodeResponse, DocumentKind, DrillResult, EvidenceKind, FailureDomain, GetStatusResponse,
-        Group, GroupPhase, Limit, Link, ListBackupsResponse, ListRevocationsResponse, Node, NodeClock,
-        NodeLoad, NodeState, PruneBackupsResponse, RecordSiteRequest, RecordTransferRequest,
-        RecoverGroupRequest, RecoverGroupResponse, RecoveryStage, RemoveNodeRequest, Replication, Revocation,
-        RevokeKeyResponse, RevokeTokensRequest, RevokeTokensResponse, Root, RotateRootResponse,
-        SetNodeAddressRequest, SetReplicasRequest, ShardRange, Survival, Suspension, SuspensionReason,
-        Tolerance, TransferInstrument, TransferLeaderResponse, Voters,
+        DescribeNodeResponse, DocumentKind, DrillResult, EvidenceKind, FailureDomain, GetLoadHistoryResponse,
+        GetStatusResponse, Group, GroupPhase, Limit, Link, ListBackupsResponse, ListRevocationsResponse,
+        LoadSample, Node, NodeClock, NodeLoad, NodeState, PruneBackupsResponse, RecordSiteRequest,
+        RecordTransferRequest, RecoverGroupRequest, RecoverGroupResponse, RecoveryStage, RemoveNodeRequest,
+        Replication, Revocation, RevokeKeyResponse, RevokeTokensRequest, RevokeTokensResponse, Root,
+        RotateRootResponse, SetNodeAddressRequest, SetReplicasRequest, ShardRange, Survival, Suspension,
+        SuspensionReason, Tolerance, TransferInstrument, TransferLeaderResponse, Voters,
     };
 }

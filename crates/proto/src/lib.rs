@@ -87,6 +87,25 @@ mod packages {
     pub mod cluster {
         pub mod v1 {
             tonic::include_proto!("eunoe.cluster.v1");
+
+            impl Link {
+                /// The round trip in microseconds from which a link counts as slow, as in the alert. Europe's longest
+                /// routes take half of that.
+                pub const SLOW_US: u32 = 150_000;
+            }
+
+            impl NodeLoad {
+                /// Converts a count of the period to a rate.
+                pub fn per_second(&self, count: u64) -> f64 {
+                    count as f64 * 1_000.0 / self.period_ms.max(1) as f64
+                }
+
+                /// Returns how full the disk is, if the node knows that.
+                pub fn disk_used_percent(&self) -> Option<f64> {
+                    let used = self.disk_bytes.saturating_sub(self.disk_free_bytes);
+                    (self.disk_bytes > 0).then(|| used as f64 * 100.0 / self.disk_bytes as f64)
+                }
+            }
         }
     }
     pub mod desk {

@@ -326,8 +326,7 @@ impl ChatService {
         masked: u32,
     ) -> ApiResult<Ack> {
         let sets = encrypted.sections.iter().map(|section| &section.refs);
-        metrics::count(&metrics::APPENDED, 1, &[]);
-        metrics::count(&metrics::APPENDED_BYTES, encrypted.bytes(), &[]);
+        metrics::count_appended(encrypted.bytes());
         encrypted
             .cached
             .cache_numbers(encrypted.author.kid, sets, appended);

@@ -2,6 +2,7 @@
 //! list.
 
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use eunoe_raft::MessageStage;
@@ -11,6 +12,8 @@ use opentelemetry::metrics::{AsyncInstrument, Counter, Histogram, Meter};
 use super::attribute::Attribute;
 
 static METER: OnceLock<Meter> = OnceLock::new();
+/// The value of [`APPENDED`], which a meter does not give back.
+static APPENDED_SINCE_START: AtomicU64 = AtomicU64::new(0);
 
 /// Starts recording metrics.
 pub fn install(meter: Meter) {
@@ -245,6 +248,18 @@ pub fn count(metric: &Metric<Counter<u64>>, number: u64, attributes: &[Attribute
     } else {
         instrument.add(number, &key_values(attributes));
     }
+}
+
+/// Counts an acknowledged message.
+pub fn count_appended(bytes: u64) {
+    APPENDED_SINCE_START.fetch_add(1, Ordering::Relaxed);
+    count(&APPENDED, 1, &[]);
+    count(&APPENDED_BYTES, bytes, &[]);
+}
+
+/// Returns the number of messages that this process has acknowledged.
+pub fn appended() -> u64 {
+    APPENDED_SINCE_START.load(Ordering::Relaxed)
 }
 
 /// Counts an error returned to a caller, for a whole call or for one message.

@@ -4,13 +4,10 @@ use std::collections::BTreeMap;
 
 use eunoe_core::control::LeaderChoice;
 use eunoe_proto::accountability::Finding;
-use eunoe_proto::cluster::{GetStatusResponse as Status, NodeState};
+use eunoe_proto::cluster::{GetStatusResponse as Status, Link, NodeState};
 use eunoe_rights::accountability::reports::finding::Check;
 
 use super::members;
-
-/// The round trip from which a link gets a warning, as in the alert. Europe's longest routes take half of that.
-const SLOW_US: u32 = 150_000;
 
 pub(super) fn check(status: &Status) -> Vec<Finding> {
     let mut check = Check::new("links", "");
@@ -35,7 +32,7 @@ pub(super) fn check(status: &Status) -> Vec<Finding> {
             None => {}
         }
     }
-    for ([one, other], us) in round_trips.iter().filter(|(_, us)| **us >= SLOW_US) {
+    for ([one, other], us) in round_trips.iter().filter(|(_, us)| **us >= Link::SLOW_US) {
         check.warn(
             format!(
                 "The link between nodes {one} and {other} is slow: a round trip takes {} ms.",
@@ -68,7 +65,7 @@ pub(super) fn check(status: &Status) -> Vec<Finding> {
 #[cfg(test)]
 mod tests {
     use eunoe_proto::accountability::Severity;
-    use eunoe_proto::cluster::{Link, Node};
+    use eunoe_proto::cluster::Node;
 
     use super::*;
 
@@ -104,7 +101,7 @@ mod tests {
             (findings(3, None, ""), Severity::Ok, "No node reports"),
             (findings(2, None, ""), Severity::Failure, "from node 1 to node 2"),
             (
-                findings(2, Some(SLOW_US), ""),
+                findings(2, Some(Link::SLOW_US), ""),
                 Severity::Warning,
                 "nodes 1 and 2 is slow",
             ),

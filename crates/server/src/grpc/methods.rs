@@ -267,6 +267,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("GetStatus", OBSERVERS, Refusals, Other),
             ("CheckCluster", OBSERVERS, Refusals, Other),
             ("CheckStop", OBSERVERS, Refusals, Other),
+            ("GetLoadHistory", OBSERVERS, Refusals, Other),
             ("ListNodes", OBSERVERS, Refusals, Other),
             ("ListShards", OBSERVERS, Refusals, Other),
             ("AddNode", OPERATORS, Always, Other),

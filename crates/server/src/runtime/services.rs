@@ -292,6 +292,7 @@ fn client_routes(core: &Node, node: &Services, stores: Stores<'_>) -> Result<Rou
         stores.log,
         stores.backups,
     )?);
+    shared.spawn(cluster.clone().record_history());
     let cluster = ClusterServiceServer::new(cluster).max_decoding_message_size(REQUEST_BYTES_MAX);
     let audit = AuditServiceServer::new(Audits::new(
         audit,

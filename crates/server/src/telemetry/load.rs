@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::node_error::NodeError;
 use eunoe_cluster::peer::outcome::Load;
+use eunoe_cluster::telemetry::metrics;
 use eunoe_proto::cluster::NodeLoad;
 use eunoe_store::LogEngine;
 
@@ -46,17 +47,29 @@ fn percentile(counts: &[u64], percent: u64) -> u64 {
     at.map_or(0, |at| ((5 + at as u64 % 4) << (at / 4)) / 4)
 }
 
+/// The node's work since its start.
+#[derive(Clone, Copy)]
+struct Totals {
+    time: Instant,
+    calls: [u64; BUCKETS],
+    messages: u64,
+    log_bytes: u64,
+}
+
 /// Updates the node's load for as long as it runs.
 pub(crate) async fn sample(shared: Arc<NodeContext>, log: Arc<dyn LogEngine>) -> Result<(), NodeError> {
     let mut samples = VecDeque::new();
     loop {
-        let calls = CALLS.each_ref().map(|count| count.load(Ordering::Relaxed));
-        let now = Instant::now();
-        let written = log.stats().bytes;
-        samples.push_front((now, calls, written));
+        let now = Totals {
+            time: Instant::now(),
+            calls: CALLS.each_ref().map(|count| count.load(Ordering::Relaxed)),
+            messages: metrics::appended(),
+            log_bytes: log.stats().bytes,
+        };
+        samples.push_front(now);
         samples.truncate(SAMPLES);
-        let (then, before, written_before) = samples[samples.len() - 1];
-        let counts = Vec::from_iter(calls.iter().zip(before).map(|(now, before)| now - before));
+        let then = samples[samples.len() - 1];
+        let counts = Vec::from_iter(now.calls.iter().zip(then.calls).map(|(now, then)| now - then));
         let directory = shared.config.data_dir.clone();
         let disk = shared
             .blocking(move || rustix::fs::statvfs(directory).ok())
@@ -64,11 +77,12 @@ pub(crate) async fn sample(shared: Arc<NodeContext>, log: Arc<dyn LogEngine>) ->
             .ok()
             .flatten();
         shared.set_load(Load(NodeLoad {
-            period_ms: u64::try_from((now - then).as_millis()).unwrap_or(u64::MAX),
+            period_ms: u64::try_from((now.time - then.time).as_millis()).unwrap_or(u64::MAX),
             calls: counts.iter().sum(),
             median_us: percentile(&counts, 50),
             p99_us: percentile(&counts, 99),
-            log_bytes: written.saturating_sub(written_before),
+            messages: now.messages - then.messages,
+            log_bytes: now.log_bytes.saturating_sub(then.log_bytes),
             disk_bytes: disk
                 .as_ref()
                 .map_or(0, |disk| disk.f_blocks.saturating_mul(disk.f_frsize)),

@@ -6,6 +6,7 @@ mod backup;
 mod clock;
 mod description;
 mod drains;
+mod history;
 mod leaders;
 mod members;
 mod recovery;
@@ -86,6 +87,7 @@ pub struct ClusterContext {
 #[derive(Clone)]
 pub struct Cluster {
     context: Arc<ClusterContext>,
+    history: Arc<history::History>,
     faults: Faults,
 }
 
@@ -95,6 +97,7 @@ impl Cluster {
         Self {
             faults: context.faults.clone(),
             context: Arc::new(context),
+            history: Arc::default(),
         }
     }
 

@@ -41,6 +41,7 @@ service! {
         create_backup(CreateBackupRequest) -> [CreateBackupResponse] as CreateBackupStream = backup();
         check_cluster(CheckClusterRequest) -> CheckClusterResponse = check();
         check_stop(CheckStopRequest) -> CheckStopResponse = may_stop(body);
+        get_load_history(GetLoadHistoryRequest) -> GetLoadHistoryResponse = load_history();
         list_backups(ListBackupsRequest) -> ListBackupsResponse = backups();
         drill_restore(DrillRestoreRequest) -> [DrillRestoreResponse] as DrillRestoreStream = drill_restore();
         prune_backups(PruneBackupsRequest) -> [PruneBackupsResponse] as PruneBackupsStream

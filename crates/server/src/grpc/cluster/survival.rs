@@ -57,8 +57,7 @@ impl Cluster {
             fatal_sites: shares.map(|it| it.fatal_domains).unwrap_or_default(),
             destination_checked: inventory.is_some(),
             data_saved_ms,
-            data_age_seconds: data_saved_ms
-                .map(|saved| eunoe_cluster::env::now().0.saturating_sub(saved) / 1_000),
+            data_age_seconds: data_saved_ms.map(age_seconds),
             backup_interval_seconds: interval.unwrap_or_default().as_secs(),
             damaged_set: inventory.and_then(|found| found.damaged).unwrap_or_default(),
             outdated,
@@ -94,6 +93,11 @@ impl Cluster {
             outdated: facts.is_none(),
         })
     }
+}
+
+/// Returns the age of a backup by this node's clock.
+pub(super) fn age_seconds(saved_ms: u64) -> u64 {
+    eunoe_cluster::env::now().0.saturating_sub(saved_ms) / 1_000
 }
 
 /// Whether the root might be unrecoverable without a holder: no other node has it in memory, and too few other

@@ -26,7 +26,7 @@ const WINDOW: Duration = Duration::from_secs(11);
 /// The jobs that read only what is due, by module and function.
 const JOBS: &str = "\
     LocalReplicas::follow LocalReplicas::follow_table addresses::follow_configuration audit_trail::anchor audit_trail::trust \
-    balancer::balance bootstrap::bootstrap_realm custodian::destroy_old_roots custodian::sweep_keyring \
+    balancer::balance bootstrap::bootstrap_realm cluster::history custodian::destroy_old_roots custodian::sweep_keyring \
     disk::probe_others disk::watch drain::step_down_while_suspended driver::drive egress::report_egress \
     expiry::expire_periodically first_share_keys::record flush::run index::run jobs::run keeper::keep_time \
     key_registration::register latency::measure lease::enforce_expiry lease::keep_renewed load::sample \
