@@ -5,10 +5,10 @@ use eunoe_client::types::{Case, CaseKind, CaseOutcome, CaseStep, CaseStepKind, P
 use eunoe_evidence::{AnnexRecipient, Delivery};
 use maud::{DOCTYPE, Markup, html};
 
-use crate::export::html::{block, details, inline, list};
+use crate::export::html::{block, details, list};
 use crate::export::{STYLE, facts};
 use crate::language::Language;
-use crate::page::html::render_head;
+use crate::page::html::{inline, render_head};
 
 /// How far the erasure of a case has come.
 pub enum Progress {
@@ -128,6 +128,10 @@ impl Confirmation<'_> {
                         h2 { (l.text("enclosed")) }
                         ul { @for (about, name) in self.enclosed { li { (l.with(about, &[inline(name)])) } } }
                     }
+                    @if let Some(command) = self.verify_command() {
+                        p { (l.text("verify_receipt")) }
+                        p { code { (inline(&command)) } }
+                    }
                     h2 { (l.text("responsible")) }
                     (facts::controller(l, self.facts))
                     p { (l.text("remedy")) }
@@ -137,6 +141,16 @@ impl Confirmation<'_> {
             }
         };
         page.into_string() + "\n"
+    }
+
+    /// Returns the command that verifies the enclosed receipt, if there is one.
+    fn verify_command(&self) -> Option<String> {
+        let name = |about| self.enclosed.iter().find(|it| it.0 == about).map(|it| &it.1);
+        let receipt = name("enclosed_receipt")?;
+        Some(match name("enclosed_ticket") {
+            Some(ticket) => format!("eunoe verify receipt {receipt} --ticket {ticket} --policy POLICY"),
+            None => format!("eunoe verify receipt {receipt} --policy POLICY"),
+        })
     }
 
     fn actions(&self, l: Language) -> Vec<Markup> {

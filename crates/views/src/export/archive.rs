@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use eunoe_cli_common::failure::Failure;
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 
@@ -14,6 +16,8 @@ use super::store::Store;
 pub struct Archive {
     zip: ZipWriter<Cursor<Vec<u8>>>,
     bytes_left: Arc<AtomicUsize>,
+    /// The date of its files.
+    created: zip::DateTime,
 }
 
 /// A file in memory.
@@ -22,12 +26,27 @@ pub struct Buffer {
     bytes_left: Arc<AtomicUsize>,
 }
 
+/// Converts a time to UTC, because the format has no time zone. It covers the years 1980 to 2107.
+fn zip_time(time: Timestamp) -> Option<zip::DateTime> {
+    let time = time.to_zoned(TimeZone::UTC);
+    let converted = zip::DateTime::from_date_and_time(
+        time.year().unsigned_abs(),
+        time.month().unsigned_abs(),
+        time.day().unsigned_abs(),
+        time.hour().unsigned_abs(),
+        time.minute().unsigned_abs(),
+        time.second().unsigned_abs(),
+    );
+    converted.ok()
+}
+
 impl Archive {
     /// Starts an archive. Its files and scratch files may have `bytes_max` bytes together.
     pub fn new(bytes_max: usize) -> Self {
         Self {
             zip: ZipWriter::new(Cursor::default()),
             bytes_left: Arc::new(bytes_max.into()),
+            created: zip_time(Timestamp::now()).unwrap_or_default(),
         }
     }
 
@@ -65,8 +84,11 @@ impl Store for Archive {
     }
 
     fn close(&mut self, name: &str, file: Buffer) -> io::Result<()> {
-        let options = SimpleFileOptions::default().compression_method(zip::CompressionMethod::Stored);
-        self.zip.start_file(name, options.unix_permissions(0o600))?;
+        let options = SimpleFileOptions::default()
+            .compression_method(zip::CompressionMethod::Stored)
+            .last_modified_time(self.created)
+            .unix_permissions(0o600);
+        self.zip.start_file(name, options)?;
         self.zip.write_all(file.content.get_ref())
     }
 
@@ -102,5 +124,22 @@ impl Read for Buffer {
 impl Seek for Buffer {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
         self.content.seek(to)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_has_the_date_of_its_archive() {
+        let converted = zip_time("2027-03-05T10:30:08+01:00".parse().unwrap()).unwrap();
+        assert_eq!(converted.to_string(), "2027-03-05 09:30:08");
+        let before = zip_time(Timestamp::now());
+        let mut archive = Archive::new(100);
+        archive.add("letter.html", b"text").unwrap();
+        let mut read = zip::ZipArchive::new(Cursor::new(archive.into_bytes().unwrap())).unwrap();
+        let dated = read.by_index(0).unwrap().last_modified();
+        assert!(before.is_some() && (before..=zip_time(Timestamp::now())).contains(&dated));
     }
 }

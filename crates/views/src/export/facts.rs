@@ -3,8 +3,9 @@
 use eunoe_client::types::{ProcessingFacts, SubjectStatus};
 use maud::{Markup, html};
 
-use super::html::{block, card, details, inline, list};
+use super::html::{block, card, details, list};
 use crate::language::Language;
+use crate::page::html::inline;
 use crate::retention::shortening;
 
 /// Who is responsible for the data.
@@ -36,7 +37,10 @@ pub(super) fn purposes(l: Language, facts: &ProcessingFacts) -> Markup {
             (l.text("sensitive"), special),
             (l.text("automated"), automated),
             (l.text("shared_with"), list(&purpose.recipients)),
-            (l.text("retention_rule"), inline(&purpose.retention_class)),
+            (
+                l.text("retention_rule"),
+                l.retention_class(&purpose.retention_class),
+            ),
         ];
         card(inline(&purpose.name), &rows)
     });
@@ -79,7 +83,7 @@ pub fn retention(l: Language, facts: &ProcessingFacts) -> Markup {
             (l.text("a_closed"), closed),
             (l.text("change"), change.unwrap_or_default()),
         ];
-        card(l.with("rule", &[inline(&rule.retention_class)]), &rows)
+        card(l.with("rule", &[l.retention_class(&rule.retention_class)]), &rows)
     });
     html! { (or_else(cards.collect(), l.text("no_rules"))) p { (l.text("hold_extends")) } }
 }

@@ -5,7 +5,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::store::ATTACHMENTS;
 use crate::language::Language;
-use crate::page::html::{inert, replace_controls};
+use crate::page::html::{inline, replace_controls};
 
 /// The bytes of a file's name that a link encodes.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
@@ -16,11 +16,6 @@ const PASSIVE_EXTENSIONS: [&str; 21] = [
     "csv", "docx", "gif", "heic", "jpeg", "jpg", "m4a", "mov", "mp3", "mp4", "ods", "odt", "ogg", "pdf",
     "png", "pptx", "txt", "wav", "webp", "xlsx", "zip",
 ];
-
-/// Formats text within a line. Characters that could end its isolation or reverse it are replaced.
-pub fn inline(text: &str) -> Markup {
-    html! { @if !text.is_empty() { bdi { (inert(text)) } } }
-}
 
 /// Formats text as a paragraph with its own direction and its line breaks. Direction controls are kept,
 /// because their effect ends with the paragraph.

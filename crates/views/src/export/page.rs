@@ -7,10 +7,10 @@ use eunoe_client::types::{ExportHeader, ExportSummary};
 use maud::{DOCTYPE, Markup, html};
 
 use super::facts;
-use super::html::{details, inline};
+use super::html::details;
 use super::store::{Store, flushed};
 use crate::language::Language;
-use crate::page::html::render_head;
+use crate::page::html::{inline, render_head};
 
 pub(crate) const STYLE: &str = include_str!("page.css");
 

@@ -11,8 +11,9 @@ use eunoe_client::types::{
 use maud::{Markup, html};
 
 use super::attachments::{Named, file_of};
-use super::html::{attachment, block, card, details, inline, join, list};
+use super::html::{attachment, block, card, details, join, list};
 use crate::language::Language;
+use crate::page::html::inline;
 
 pub(super) fn notice_shown(l: Language, shown: &NoticeShown) -> Markup {
     let NoticeShown {
@@ -181,8 +182,8 @@ pub(super) fn access(l: Language, access: &Access) -> Markup {
     } = reader.clone().unwrap_or_default();
     let who = match (is_owner, pseudonym.as_str()) {
         (true, _) => html! { (l.text("you")) },
-        (false, "") => l.with("role", &[inline(&role)]),
-        (false, number) => l.with("role_number", &[inline(&role), inline(number)]),
+        (false, "") => l.role(&role),
+        (false, number) => l.with("numbered", &[l.role(&role), inline(number)]),
     };
     let rows = [
         (l.text("by"), who),
@@ -256,7 +257,7 @@ pub(super) fn conversation(l: Language, number: u64, conversation: &Conversation
         (l.text("started"), l.time(*create_time)),
         (l.text("closed"), l.time(*close_time)),
         (l.text("purposes"), list(purposes)),
-        (l.text("retention_rule"), inline(retention_class)),
+        (l.text("retention_rule"), l.retention_class(retention_class)),
     ];
     html! { h3 class="conversation" { (l.with("conversation", &[html! { (number) }])) } (details(&rows)) }
 }
@@ -268,13 +269,16 @@ fn person(l: Language, participant: &Participant, subject: &str) -> Markup {
         // Only states why the reference is empty.
         state: _,
     } = participant;
-    match reference.as_str() {
-        "" => {
-            let kind = l.text(ParticipantKind::try_from(*kind).unwrap_or_default().as_str_name());
-            l.with("unnamed", &[html! { (kind) }])
-        }
-        reference if reference == subject => html! { (l.text("you")) },
-        reference => inline(reference),
+    let kind = ParticipantKind::try_from(*kind).unwrap_or_default().as_str_name();
+    // The cluster replaces the reference of another person with their kind in English and a number.
+    let number = reference
+        .split_once(' ')
+        .filter(|(word, _)| *word == Language::En.text(kind));
+    match (reference.as_str(), number) {
+        ("", _) => l.with("unnamed", &[html! { (l.text(kind)) }]),
+        (reference, _) if reference == subject => html! { (l.text("you")) },
+        (_, Some((_, number))) => inline(&format!("{} {number}", l.text(kind))),
+        (reference, None) => inline(reference),
     }
 }
 

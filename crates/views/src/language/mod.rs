@@ -7,6 +7,8 @@ use clap::ValueEnum;
 use eunoe_client::types::Timestamp;
 use maud::{Markup, html};
 
+use crate::page::html::inline;
+
 /// A language.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Language {
@@ -64,6 +66,24 @@ impl Language {
                 @if let Some(value) = number.parse().ok().and_then(|at: usize| values.get(at)) { (value) }
                 (rest)
             }
+        }
+    }
+
+    /// Names the role of a reader in words that a data subject knows.
+    pub fn role(self, role: &str) -> Markup {
+        match role {
+            "platform" => html! { (self.text("reader_platform")) },
+            "agent" => html! { (self.text("reader_agent")) },
+            "dpo" => html! { (self.text("dpo")) },
+            role => self.with("role", &[inline(role)]),
+        }
+    }
+
+    /// Names a retention class. The tenant has named all but the default one.
+    pub(crate) fn retention_class(self, name: &str) -> Markup {
+        match name {
+            "default" => html! { (self.text("default_rule")) },
+            name => inline(name),
         }
     }
 

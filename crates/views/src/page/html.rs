@@ -22,6 +22,11 @@ pub fn inert(text: &str) -> String {
     replace_controls(text).replace(directs, "\u{fffd}")
 }
 
+/// Formats text within a line. Characters that could end its isolation or reverse it are replaced.
+pub fn inline(text: &str) -> Markup {
+    html! { @if !text.is_empty() { bdi { (inert(text)) } } }
+}
+
 /// Returns the head of a page that runs no script and loads nothing. `style` is not escaped.
 pub fn render_head(title: &str, style: &'static str) -> Markup {
     html! {
