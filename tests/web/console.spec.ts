@@ -18,7 +18,7 @@ import { ROOT } from "./support/stack.js";
 const PROGRAM = join(process.env.EUNOE_BINARIES!, "eunoe");
 const HTML = "<img src=x onerror=alert(1)>";
 const MESSAGE = "My card number is 4111";
-const PATHS = ["", "cluster", "people", "cases", "erasures", "holds", "breaches", "record", "verify"];
+const PATHS = ["", "cluster", "people", "cases", "erasures", "holds", "breaches", "record", "events", "verify"];
 
 const consoles: ChildProcess[] = [];
 /** Selects the cluster, and a tenant that the other tests do not use. */
@@ -101,6 +101,8 @@ test("an operator sees what needs attention, nodes by country, shares, groups an
   const { stdout } = run(...tenant, "doctor", "--gdpr");
   await expect(page.getByText(stdout.trim().split("\n").at(-1)!)).toBeVisible();
   await expect(page.getByRole("listitem").filter({ hasText: "Failed" }).first()).toContainText("Fix:");
+  await expect(page.getByRole("link", { name: "Answer the open cases" })).toHaveAttribute("href", "cases");
+  await expect(page.getByRole("link", { name: "Update the breaches" })).toHaveAttribute("href", "breaches");
 
   await page.getByRole("link", { name: "Cluster", exact: true }).click();
   await page.getByLabel("Update every five seconds").waitFor();
@@ -111,11 +113,37 @@ test("an operator sees what needs attention, nodes by country, shares, groups an
   await expect(cardRows(page, "Load in the last minute")).toHaveText(
     [1, 2, 3].map((id) => new RegExp(`^Node ${id}[\\d.]+ a second(Median .* ms|No calls).* a second\\d+ % used.* free$`)),
   );
+  await expect(page.locator("main h2").first()).toHaveText("Healthy");
+  await expect(page.locator("svg .site .name")).toHaveText([/^de\/berlin/, /^fr\/paris/, /^nl\/amsterdam/]);
+  await expect(page.locator("svg .route")).toHaveText(Array<RegExp>(3).fill(/^[\d.]+ ms$/));
+  await expect(page.locator("svg.sites")).toContainText(/★ leads \d+ group/);
   await expect(page.locator("h3")).toHaveText(["France (FR)", "Germany (DE)", "Netherlands (NL)"]);
   await expect(cardRows(page, "Nodes by country")).toContainText([/Node 2.*fr\/paris\/dev-2.*Reachable.*Held/]);
   await expect(page.locator("main")).toContainText("3 of 3 shares available, 2 needed; 1 share can be lost");
   await expect(page.getByRole("row", { name: "0 control" })).toContainText("1, 2, 3");
   await expect(page.locator("main")).toContainText("This cluster does not use backups");
+});
+
+test("the cluster's page has graphs, and opens with a lost node", async ({ open, stack }) => {
+  const page = await open(`${url}cluster`);
+  const graph = (title: string) => page.getByRole("figure").filter({ hasText: title });
+  eunoe("append --from visitor --text", MESSAGE, "--ref", `chat-${HTML}`);
+  // The page reloads itself until the node has taken its next sample.
+  await expect(graph("Messages").locator("path")).toHaveAttribute("d", /[ML][\d.]+ (?!56\.0)/, { timeout: 60_000 });
+  await expect(graph("Fullest disk")).toContainText(/\d+ %/);
+  await expect(graph("Latency")).toContainText(/Highest [\d.]+ ms/);
+  await expect(graph("Age of the backup")).toContainText("None found");
+
+  process.kill((await stack.pids())[3], "SIGKILL");
+  try {
+    await expect(page.locator(".verdict")).toContainText(/^At risk.*Node 3 does not respond/, { timeout: 60_000 });
+    await stopReloading(page);
+    await expect(page.locator("svg .site.bad")).toHaveText(/amsterdam.*Node 3: Unreachable/);
+    await expect(page.locator("svg .route.bad")).toHaveText(["No contact", "No contact"]);
+    await audit(page, "console-lost-node");
+  } finally {
+    await stack.restartNode(3);
+  }
 });
 
 test("a DPO sees cases by deadline, holds, breaches and the record, with names as text", async ({ open }) => {
@@ -188,10 +216,10 @@ test("a role or a token limits the console to its own pages", async ({ open }) =
   writeFileSync(file("token"), token.stdout);
   for (const [credential, readable] of [
     [["--role", "operator"], ["cluster"]],
-    [["--role", "dpo"], ["cases", "erasures", "holds", "breaches", "record"]],
+    [["--role", "dpo"], ["cases", "erasures", "holds", "breaches", "record", "events"]],
     [["--role", "platform"], ["cluster", "cases", "erasures"]],
-    [["--role", "auditor"], ["record"]],
-    [["--token-file", file("token")], ["record"]],
+    [["--role", "auditor"], ["record", "events"]],
+    [["--token-file", file("token")], ["record", "events"]],
   ]) {
     const start = await startConsole(...tenant, ...credential);
     for (const path of [...PATHS, `receipt?id=${erasure}`]) {

@@ -6,6 +6,7 @@ import type { Page } from "@playwright/test";
 
 import { unpack } from "./support/archive.js";
 import { card, downloadAnswer, cardRows, follow, HTML, inDays, inspect, link, openCase, openPerson } from "./support/console.js";
+import { closeCase, confirmErasure } from "./support/console.js";
 import { stopReloading } from "./support/console.js";
 import { expect } from "./support/fixtures.js";
 import { test } from "./support/office.js";
@@ -18,14 +19,14 @@ const hoursAgo = (hours: number) => new Date(Date.now() - hours * 3_600_000).toI
 
 async function placeHold(page: Page, summary: string) {
   await page.getByText(summary).click();
+  await page.getByLabel("Ground (Art. 17(3))").selectOption({ index: 1 });
   await page.getByLabel("Review on").fill(inDays(90));
   await page.getByLabel("Note on the hold").fill(HTML);
 }
 
 async function erase(page: Page, wait = "Now") {
   await follow(link(page, "Erase…"));
-  await page.getByLabel("Destroy the keys").selectOption(wait);
-  await follow(button(page, "Erase this person"));
+  await confirmErasure(page, wait);
 }
 
 test("a case offers the tickets of the person's linked visitors", async ({ office, signIn }) => {
@@ -59,7 +60,7 @@ test("a hold defers an erasure, which starts when the hold is released", async (
   await follow(link(page, "Erase…"));
   await expect(page.getByText("A legal hold keeps some of this data.")).toBeVisible();
   await inspect(page, "duties-erase-held");
-  await follow(button(page, "Erase this person"));
+  await confirmErasure(page);
   await expect(card(page, "Erasure")).toContainText("starts when no legal hold or restore defers it");
   await inspect(page, "duties-deferred-case");
   await follow(link(page, "See the deferred erasures"));
@@ -97,7 +98,7 @@ test("a waiting erasure and a deferred one can be cancelled", async ({ office, s
   await page.reload();
   await expect(card(page, "Erasure")).toContainText(/Status(Being c|C)ancelled/);
   await page.goto(caseUrl);
-  await follow(button(page, "Close the case"));
+  await closeCase(page, "Withdrawn by the person", "They have changed their mind.");
   const confirmation = (await downloadAnswer(page)).letter;
   expect(confirmation).toContain("requested and then cancelled");
   expect(confirmation).not.toContain("Your data is erased");
@@ -124,6 +125,7 @@ test("a restriction stops reads until it is lifted", async ({ office, signIn }) 
   await openCase(page, "anna@example.org");
   await page.getByText("Restrict the processing").click();
   await inspect(page, "duties-restrict");
+  await page.getByLabel("Ground").selectOption("They contest its accuracy");
   await follow(button(page, "Restrict"));
   await expect(cardRows(page, "History").last()).toContainText("Restricted");
   expect(await shop.serves("anna")).toBe(false);
@@ -191,7 +193,7 @@ test("the overview leads with what is most urgent, and links to it", async ({ of
     /^\d\d days left.*Erasure requestanna/,
   ]);
   await inspect(page, "duties-overview");
-  for (const [index, title] of ["Case", "Breach", "Legal holds", "Case"].entries()) {
+  for (const [index, title] of ["Request for access", "Breach", "Legal holds", "Request for erasure"].entries()) {
     await follow(tasks.nth(index).getByRole("link"));
     await expect(page.locator("h1")).toHaveText(title);
     await page.goBack();

@@ -5,6 +5,7 @@ import { readContext } from "@eunoe/client";
 import type { Page } from "@playwright/test";
 
 import { card, cardRows, downloadAnswer, find, follow, inspect, link, openCase } from "./support/console.js";
+import { closeCase, confirmErasure, confirmIdentity, recordRequest } from "./support/console.js";
 import { audit, expect } from "./support/fixtures.js";
 import type { Issuer } from "./support/issuer.js";
 import { recipe } from "./support/products.js";
@@ -50,17 +51,17 @@ test("a visitor asks for erasure, and a DPO answers across the expiry of their t
   await follow(button(page, "Open"));
   await page.getByLabel("Your file number").fill("DSR-2027-1");
   await untilAllExpired(office.issuer);
-  await follow(button(page, "Record the request"));
-  await follow(button(page, "Confirm the identity"));
+  await recordRequest(page);
+  await confirmIdentity(page);
   await follow(link(page, "Erase…"));
   await inspect(page, "issuers-erase");
   await untilAllExpired(office.issuer);
   // Concurrent requests must not use one refresh token twice.
   const pages = await Promise.all([1, 2, 3, 4].map(() => page.request.get(`${office.url}cases`)));
   expect(pages.map((it) => it.status())).toEqual([200, 200, 200, 200]);
-  await follow(button(page, "Erase this person"));
+  await confirmErasure(page);
   await expect(card(page, "Erasure")).toContainText(/Verified The receipt is valid/);
-  await follow(button(page, "Close the case"));
+  await closeCase(page);
   await inspect(page, "issuers-closed");
   await expect(cardRows(page, "History")).toHaveText(Array<RegExp>(4).fill(new RegExp(dana.sub)));
   const { letter, files } = await downloadAnswer(page);
@@ -85,7 +86,7 @@ test("a user whose session has ended at the provider signs in again, and gets th
   const caseUrl = await openCase(page, "anna@example.org");
   office.issuer.accounts.delete(dana.sub);
   await untilAllExpired(office.issuer);
-  await follow(button(page, "Close the case"));
+  await closeCase(page, "Refused", "The request is excessive.");
   await expect(page.getByText("Your sign-in has ended, so nothing was changed")).toBeVisible();
   await inspect(page, "issuers-ended");
 
@@ -125,8 +126,9 @@ test("the manual's recipes work with the claims that their products document", a
     await enter(page, "id-7");
     return { page, issuer };
   };
-  for (const product of ["Keycloak", "Entra ID"]) {
-    const { page, issuer } = await attempt(product, "dpo");
+  // The last provider does not grant its scope, and so refuses it in a refresh.
+  for (const [product, ...options] of [["Keycloak"], ["Entra ID"], ["Keycloak", "--oidc-scope", "offline_access"]]) {
+    const { page, issuer } = await attempt(product, "dpo", options.length > 0 ? options : undefined);
     await expect(page.locator(".caller")).toHaveText("TenantacmeCredentialDana");
     await untilAllExpired(issuer);
     await openCase(page, "anna@example.org");

@@ -1,6 +1,7 @@
 // The privacy page that a person gets by a link from their case.
 import { unpack } from "./support/archive.js";
 import { card, cardRows, createLink, follow, formToken, HTML, inspect, link, openCase } from "./support/console.js";
+import { confirmIdentity } from "./support/console.js";
 import { downloadAnswer, post, SECRET } from "./support/console.js";
 import { expect } from "./support/fixtures.js";
 import { test } from "./support/office.js";
@@ -42,7 +43,7 @@ test("a person reads, exports, withdraws, objects, erases and verifies", async (
     }
     await expect(copy.locator("img")).toHaveCount(0);
   }
-  await expect((await browse(url.split("?")[0], "de-AT")).locator("h1")).toHaveText("Ihr Datenschutz");
+  await expect((await browse(url, "de-AT")).locator("h1")).toHaveText("Ihr Datenschutz");
 
   const purpose = (text: string) => page.locator("div.card").filter({ hasText: text });
   await follow(link(purpose("Sending you offers"), "Withdraw my consent…"));
@@ -160,7 +161,7 @@ test("a person asks for a full copy, and the answer has the letter and the expor
   await expect(card(dpo, "Request")).toContainText(`Note${HTML}`);
   await expect(cardRows(dpo, "History")).toHaveText([/Opened.*Role subject/]);
   expect((await post(dpo, "answer", { id, csrf: await formToken(dpo) })).status).toBe(409);
-  await follow(button(dpo, "Confirm the identity"));
+  await confirmIdentity(dpo);
   await dpo.getByText("Set the file number").click();
   await dpo.getByLabel("Your file number").fill(HTML);
   await follow(button(dpo, "Save the file number"));

@@ -5,6 +5,7 @@ import type { Locator, Page } from "@playwright/test";
 
 import { unpack } from "./support/archive.js";
 import { card, cardRows, find, follow, formToken, HTML, inspect, link, openCase } from "./support/console.js";
+import { closeCase, confirmIdentity, ERASURE, recordRequest } from "./support/console.js";
 import { downloadAnswer, openPerson, post, SECRET } from "./support/console.js";
 import { expect } from "./support/fixtures.js";
 import { test } from "./support/office.js";
@@ -28,6 +29,13 @@ async function illustrate(page: Page, name: string, titles?: [string, string]) {
   await page.setViewportSize(original);
 }
 
+async function checkPerson(page: Page) {
+  await expect(card(page, "What is stored")).toContainText(/Conversations1.*Attributesemail/);
+  await expect(cardRows(page, "Consents and objections")).toContainText(["marketingConsented"]);
+  await expect(cardRows(page, "Recipients that may have their data")).toContainText(["newsletter"]);
+  await inspect(page, "request-person");
+}
+
 async function checkClosed(page: Page, actor: string) {
   await expect(card(page, "Request")).toContainText("Fulfilled");
   await expect(card(page, "Erasure").getByText("Verified", { exact: true })).toBeVisible();
@@ -43,6 +51,9 @@ async function checkClosed(page: Page, actor: string) {
 async function checkConfirmation(page: Page, letter: Page, english: string) {
   await letter.setContent(english);
   await expect(letter.locator("body")).toContainText(/confirmed your identity.*made a copy.*Your data is erased/s);
+  await expect(letter.locator("code")).toHaveText(
+    /^eunoe verify receipt \w+\.eunoe-receipt --ticket \w+\.eunoe-ticket --policy POLICY$/,
+  );
   await inspect(letter, "request-confirmation");
   for (const language of ["de", "fr"]) {
     expect((await downloadAnswer(page, language)).letter).toMatch(new RegExp(`<html lang="${language}".*(Sprachmodell|modèle de langage)`, "s"));
@@ -63,7 +74,7 @@ async function checkAnswer(page: Page, answer: Record<string, string>) {
   return { receipt, ticket };
 }
 
-test("a DPO gets from an address to a closed case with a verified receipt in 12 clicks", async ({ office, browse }) => {
+test("a DPO gets from an address to a closed case with a verified receipt in 12 clicks and 4 choices", async ({ office, browse }) => {
   const shop = await office.tenant("tea-shop");
   await shop.addPerson("customer/1042", "anna@example.org");
   await shop.consentToMarketing("customer/1042");
@@ -87,15 +98,14 @@ test("a DPO gets from an address to a closed case with a verified receipt in 12 
   await inspect(page, "request-found");
   await illustrate(page, "find");
   await follow(counted(button(page, "Open")));
-  await expect(card(page, "What is stored")).toContainText(/Conversations1.*Attributesemail/);
-  await expect(cardRows(page, "Consents and objections")).toContainText(["marketingConsented"]);
-  await expect(cardRows(page, "Recipients that may have their data")).toContainText(["newsletter"]);
-  await inspect(page, "request-person");
+  await checkPerson(page);
 
   await page.getByLabel("Your file number").fill("DSR-2027-14");
+  await page.getByLabel("The person asks for").selectOption(ERASURE);
   await follow(counted(button(page, "Record the request")));
   await expect(button(page, "Download the export").or(link(page, "Erase…"))).toHaveCount(0);
   await inspect(page, "request-recorded");
+  await page.getByLabel("How do you know?").selectOption("They replied from their address");
   await follow(counted(button(page, "Confirm the identity")));
   await inspect(page, "request-confirmed");
   const copy = unpack((await download(counted(button(page, "Download the export")))).buffer);
@@ -108,10 +118,12 @@ test("a DPO gets from an address to a closed case with a verified receipt in 12 
   await inspect(page, "request-erase");
   await illustrate(page, "erase");
   expect(await shop.serves("customer/1042")).toBe(true);
+  await page.getByLabel("Destroy the keys").selectOption("Now");
   await follow(counted(button(page, "Erase this person")));
   // The page reloads itself until there is a receipt.
   await expect(card(page, "Erasure")).toContainText(/Verified The receipt is valid.*its ticket opens it/);
   await inspect(page, "request-erased");
+  await page.getByLabel("Outcome").selectOption("Fulfilled");
   await follow(counted(button(page, "Close the case")));
   const answer = unpack((await download(counted(button(page, "Download the answer")))).buffer);
   expect(clicks).toBeLessThanOrEqual(CLICKS_MAX);
@@ -138,16 +150,16 @@ test("an unknown address never ends in an erasure", async ({ office, signIn }) =
   await find(page, "ana@example.org");
   await expect(page.getByText("No person was found.")).toBeVisible();
   await inspect(page, "request-unknown");
-  await follow(button(page, "Record the request"));
-  await follow(button(page, "Confirm the identity"));
+  await recordRequest(page);
+  await confirmIdentity(page);
   await expect(page.getByText("Nothing is stored under this reference.")).toBeVisible();
   await expect(link(page, "Erase…")).toHaveCount(0);
   await inspect(page, "request-unknown-case");
 
   const id = new URL(page.url()).searchParams.get("id")!;
   expect((await page.request.get(`${office.url}erase?id=${id}`)).status()).toBe(409);
-  expect((await post(page, "erase", { id, csrf: await formToken(page) })).status).toBe(409);
-  await follow(button(page, "Close the case"));
+  expect((await post(page, "erase", { id, wait: "0", csrf: await formToken(page) })).status).toBe(409);
+  await closeCase(page);
   await expect(page.locator("main")).not.toContainText(/erased|Erasure requested|Verified/i);
   const { letter: confirmation, files } = await downloadAnswer(page);
   expect(files).toEqual({});
@@ -166,7 +178,7 @@ test("a letter does not deny data that a search finds under another reference", 
   const opened = await shop.eunoe("--output json case open --kind access", "anna@example.org");
   const page = await signIn(shop.account("dpo", "Dana"));
   await page.goto(`${office.url}case?id=${(JSON.parse(opened) as { case: string }).case}`);
-  await follow(button(page, "Close the case"));
+  await closeCase(page);
   const { letter } = await downloadAnswer(page);
   expect(letter).toContain("stored under another reference, which this answer does not cover");
   expect(letter).not.toContain("customer/1");
@@ -195,13 +207,11 @@ test("names and notes stay text through a case that is extended and refused", as
   await openPerson(page, "mallory@example.org");
   await expect(card(page, "What is stored")).toContainText(HTML);
   await page.getByLabel("Note, which is erased").fill(`</textarea>${HTML}`);
-  await follow(button(page, "Record the request"));
+  await recordRequest(page);
   await page.getByText("Extend the deadline").click();
   await page.getByLabel("Reason, which").fill(HTML);
   await follow(button(page, "Extend by two months"));
-  await page.getByLabel("Outcome").selectOption("Refused");
-  await page.getByLabel("Explanation").fill(HTML);
-  await follow(button(page, "Close the case"));
+  await closeCase(page, "Refused", HTML);
   for (const text of [`Refused${HTML}`, `Extended. ${HTML}`, `Note</textarea>${HTML}`]) {
     await expect(card(page, "Request")).toContainText(text);
   }

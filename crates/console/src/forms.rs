@@ -5,7 +5,7 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use eunoe_cli_common::encoding::{hex, random};
 use eunoe_client::types::Timestamp;
 use eunoe_views::language::Language;
-use eunoe_views::page::html::replace_controls;
+use eunoe_views::page::html::{inert, replace_controls};
 use maud::{Markup, html};
 
 use crate::visit::Visit;
@@ -66,7 +66,7 @@ pub(crate) fn area(label: &str, name: &str, value: &str) -> Markup {
     html! { label.wide { (label) textarea name=(name) rows="2" { "\n" (replace_controls(value)) } } }
 }
 
-/// A list of choices. The first is selected unless another has the value `selected`.
+/// A list of choices with a harmless default, or with a stored value. A decision needs [`choose`].
 pub(crate) fn select<T: Copy + Into<i32>>(
     label: &str,
     name: &str,
@@ -86,9 +86,34 @@ pub(crate) fn select<T: Copy + Into<i32>>(
     }
 }
 
-/// The language of what the person gets.
+/// A decision. Nothing is preselected, so that a hasty click records nothing. `Query::choice` reads it.
+pub(crate) fn choose<T: Copy + Into<i32>>(label: &str, name: &str, options: &[(T, &str)]) -> Markup {
+    let options = html! { @for (value, text) in options { option value=((*value).into()) { (text) } } };
+    undecided(label, name, options)
+}
+
+/// Like [`choose`], for names that the tenant has given.
+pub(crate) fn choose_name(label: &str, name: &str, names: &[String]) -> Markup {
+    let options = html! { @for name in names { option value=(name) { (inert(name)) } } };
+    undecided(label, name, options)
+}
+
+fn undecided(label: &str, name: &str, options: Markup) -> Markup {
+    html! { label { (label) select name=(name) required { option value="" { "Choose…" } (options) } } }
+}
+
+/// The language of a file that the person gets.
 pub(crate) fn language() -> Markup {
-    html! { label { "Language" select name="lang" { @for l in Language::ALL { option value=(l.tag()) lang=(l.tag()) { (l.text("language")) } } } } }
+    html! { label { "Language" select name="lang" { (languages()) } } }
+}
+
+/// The language of a page that the person opens. By default, their browser chooses.
+pub(crate) fn page_language() -> Markup {
+    html! { label { "Language" select name="lang" { option value="" { "That of their browser" } (languages()) } } }
+}
+
+fn languages() -> Markup {
+    html! { @for l in Language::ALL { option value=(l.tag()) lang=(l.tag()) { (l.text("language")) } } }
 }
 
 pub(crate) fn button(label: &str) -> Markup {

@@ -11,12 +11,12 @@ use crate::visit::Visit;
 use crate::widgets::{sentence, text, time};
 
 /// An entry of the menu.
-#[derive(PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Page {
     /// The address, relative to that of the first page.
     pub(super) path: &'static str,
-    title: &'static str,
-    about: &'static str,
+    pub(super) title: &'static str,
+    pub(super) about: &'static str,
 }
 
 pub(super) const OVERVIEW: Page = Page {
@@ -74,6 +74,11 @@ pub(super) const RECORD: Page = Page {
     title: "Record of processing",
     about: "The record of processing activities (Art. 30), generated from the tenant's current policy.",
 };
+pub(super) const EVENTS: Page = Page {
+    path: "events",
+    title: "Audit events",
+    about: "Who made which privileged call for the tenant, and which calls were refused.",
+};
 pub(super) const VERIFY: Page = Page {
     path: "verify",
     title: "Verify evidence",
@@ -95,7 +100,7 @@ const MENU: [(&str, &[Page]); 3] = [
         "Data protection",
         &[PEOPLE, CASES, ERASURES, HOLDS, BREACHES, RECORD],
     ),
-    ("Audit", &[VERIFY]),
+    ("Audit", &[EVENTS, VERIFY]),
 ];
 
 /// A browser fetches an icon whenever it likes, which would be a request during a verification.

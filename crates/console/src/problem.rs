@@ -138,7 +138,7 @@ impl From<Failure> for Problem {
         Self {
             reason: error.reason.to_string(),
             is_deferral: error.outcome == Outcome::Partial
-                && ["LEGAL_HOLD", "RESTORE_UNCONFIRMED"].contains(&&*error.reason),
+                && ["LEGAL_HOLD", "RESTORE_UNCONFIRMED", "TENANT_MOVING"].contains(&&*error.reason),
             ..Self::of_error(error)
         }
     }

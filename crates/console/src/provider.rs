@@ -238,13 +238,23 @@ impl Provider {
 
     /// Exchanges a refresh token for new tokens. The provider may accept it only once.
     pub(crate) fn refresh(&self, token: String) -> Result<Tokens, Unissued> {
-        let client = &self.discover().map_err(Unissued::Unavailable)?.client;
+        let Discovered { client, scopes } = self.discover().map_err(Unissued::Unavailable)?;
         let token = RefreshToken::new(token);
-        self.tokens(
-            client
-                .exchange_refresh_token(&token)
-                .request(&|request| self.call(request)),
-        )
+        let send = |scopes: &BTreeSet<String>| {
+            let request = client.exchange_refresh_token(&token);
+            let request = request.add_scopes(scopes.iter().cloned().map(Scope::new));
+            request.request(&|request| self.call(request))
+        };
+        // Entra ID needs the scopes if the client is also the API (AADSTS90009). A provider that has granted only some of
+        // them refuses the others, and needs none.
+        self.tokens(match send(scopes) {
+            Err(RequestTokenError::ServerResponse(refusal))
+                if *refusal.error() == BasicErrorResponseType::InvalidScope =>
+            {
+                send(&BTreeSet::new())
+            }
+            answer => answer,
+        })
     }
 
     fn tokens(

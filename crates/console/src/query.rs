@@ -39,6 +39,10 @@ impl Query {
         }
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.values.is_empty()
+    }
+
     /// Returns a parameter, which is empty if it is missing.
     pub(super) fn get(&self, name: &str) -> &str {
         self.values.get(name).map_or("", String::as_str)
@@ -62,9 +66,21 @@ impl Query {
         }
     }
 
+    /// Returns a decision, which has no default.
+    pub(super) fn choice<T: FromStr>(&self, name: &str) -> Result<T, Problem> {
+        let chosen = Some(self.get(name)).filter(|text| !text.is_empty());
+        chosen
+            .and_then(|text| text.parse().ok())
+            .ok_or_else(|| Problem::bad_form(&format!("{name} must be chosen")))
+    }
+
     /// Returns the value of a field for a date, or for a date and a time in UTC.
     pub(super) fn time(&self, name: &str) -> Result<Option<Timestamp>, Problem> {
-        let text = self.get(name).trim();
+        Self::parse_time(name, self.get(name).trim())
+    }
+
+    /// Like [`time`](Self::time), for the field's text.
+    pub(super) fn parse_time(name: &str, text: &str) -> Result<Option<Timestamp>, Problem> {
         let suffix = ["", ":00Z", "Z"].get(text.matches(':').count()).unwrap_or(&"");
         let parsed = (!text.is_empty()).then(|| date_or_time(&format!("{text}{suffix}")));
         parsed

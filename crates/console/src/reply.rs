@@ -13,6 +13,8 @@ use crate::problem::Problem;
 pub(crate) enum Reply {
     /// The content of a page.
     Page(Markup),
+    /// The content of a page, and a title that says more than that of its address.
+    Titled(&'static str, Markup),
     /// A relative address, at which a reload does not repeat an action.
     Redirect(String),
     /// The name and the content of a download.
@@ -45,7 +47,7 @@ impl Reply {
     /// Returns the response. `frame` makes a whole page of the content.
     pub(crate) fn response(self, status: StatusCode, frame: impl FnOnce(Markup) -> String) -> Response {
         match self {
-            Self::Page(content) => (status, Html(frame(content))).into_response(),
+            Self::Page(content) | Self::Titled(_, content) => (status, Html(frame(content))).into_response(),
             Self::Redirect(to) => Redirect::to(&to).into_response(),
             Self::File(name, content) => (
                 [(CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\""))],

@@ -7,12 +7,12 @@ use maud::html;
 use crate::forms::refresh;
 use crate::gate::Refusal;
 use crate::layout::{
-    self, BREACH, BREACHES, CASE, CASES, CLUSTER, ERASURES, HOLDS, OVERVIEW, PEOPLE, PERSON, Page, RECORD,
-    UNKNOWN, VERIFY,
+    self, BREACH, BREACHES, CASE, CASES, CLUSTER, ERASURES, EVENTS, HOLDS, OVERVIEW, PEOPLE, PERSON, Page,
+    RECORD, UNKNOWN, VERIFY,
 };
 use crate::pages::{
-    brake, breach, breaches, case, cases, cluster, erasure, erasures, holds, overview, people, person,
-    record, undo, verifier,
+    brake, breach, breaches, case, cases, cluster, erasure, erasures, events, holds, overview, people,
+    person, record, undo, verifier,
 };
 use crate::problem::Problem;
 use crate::reply::{Handler, Reply, handler};
@@ -34,7 +34,11 @@ pub(super) async fn answer(visit: &Visit, path: &str, is_post: bool) -> Result<R
         ),
         Err(problem) => (problem.status, Reply::Page(problem.notice())),
     };
-    Ok(reply.response(status, |content| layout::render(visit, page, content)))
+    let page = match &reply {
+        Reply::Titled(title, _) => Page { title, ..*page },
+        Reply::Page(_) | Reply::Redirect(_) | Reply::File(..) => *page,
+    };
+    Ok(reply.response(status, |content| layout::render(visit, &page, content)))
 }
 
 fn page<'a>(visit: &'a Visit, path: &str) -> (&'static Page, Handler<'a>) {
@@ -64,6 +68,7 @@ fn page<'a>(visit: &'a Visit, path: &str) -> (&'static Page, Handler<'a>) {
         "/affected" => (&BREACH, handler(breach::affected(visit))),
         "/record" => (&RECORD, handler(record::page(global))),
         "/record.html" => (&RECORD, handler(record::file(global))),
+        "/events" => (&EVENTS, handler(events::page(visit))),
         "/verify" => (&VERIFY, handler(async { Ok(verifier::page()) })),
         _ => (
             &UNKNOWN,
@@ -78,8 +83,12 @@ fn action<'a>(visit: &'a Visit, path: &str) -> Option<(&'static Page, Handler<'a
     Some(match path {
         "/people" => (&PEOPLE, handler(people::search(visit))),
         "/person" => (&PERSON, handler(person::page(visit))),
+        "/events" => (&EVENTS, handler(events::page(visit))),
         "/lift" => (&PERSON, handler(person::lift(visit))),
-        "/open-case" => (&CASE, handler(case::actions::open(visit))),
+        "/open-case" => (&CASE, handler(case::record::open(visit))),
+        "/object" => (&PERSON, handler(case::record::object(visit))),
+        "/review" => (&CASE, handler(case::record::request_review(visit))),
+        "/rectify" => (&CASE, handler(case::rectify::attribute(visit))),
         "/confirm-identity" => (&CASE, handler(case::actions::confirm_identity(visit))),
         "/export" => (&CASE, handler(case::files::export(visit))),
         "/answer" => (&CASE, handler(case::files::answer(visit))),
@@ -87,8 +96,8 @@ fn action<'a>(visit: &'a Visit, path: &str) -> Option<(&'static Page, Handler<'a
         "/link" => (&CASE, handler(case::link::create(visit))),
         "/restrict" => (&CASE, handler(case::actions::restrict(visit))),
         "/erase" => (&CASE, handler(case::erase::request(visit))),
-        "/extend" => (&CASE, handler(case::actions::extend(visit))),
-        "/close" => (&CASE, handler(case::actions::close(visit))),
+        "/extend" => (&CASE, handler(case::close::extend(visit))),
+        "/close" => (&CASE, handler(case::close::close(visit))),
         "/waive" => (&ERASURES, handler(erasure::waive(visit))),
         "/cancel" => (&ERASURES, handler(undo::cancel(visit))),
         "/count-braked" => (&ERASURES, handler(brake::preview(visit))),

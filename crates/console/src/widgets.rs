@@ -14,14 +14,20 @@ pub(super) enum Tone {
     Plain,
 }
 
+impl Tone {
+    /// Returns its class in the style sheet.
+    pub(super) fn class(self) -> &'static str {
+        match self {
+            Self::Bad => "bad",
+            Self::Warn => "warn",
+            Self::Good => "good",
+            Self::Plain => "neutral",
+        }
+    }
+}
+
 pub(super) fn badge(tone: Tone, label: &str) -> Markup {
-    let class = match tone {
-        Tone::Bad => "badge bad",
-        Tone::Warn => "badge warn",
-        Tone::Good => "badge good",
-        Tone::Plain => "badge",
-    };
-    html! { span class=(class) { (inert(label)) } }
+    html! { span class={ "badge " (tone.class()) } { (inert(label)) } }
 }
 
 /// Shows a text that someone else wrote. Its writing direction does not affect its neighbours.

@@ -53,11 +53,36 @@ export async function openPerson(page: Page, query: string) {
   await follow(button(page, "Open"));
 }
 
-/** Records a request, confirms the identity, and returns the address of the case. */
-export async function openCase(page: Page, query: string) {
-  await openPerson(page, query);
+export const ERASURE = "Erasure, with or without a copy";
+
+/** Records a request of the person on the screen. */
+export async function recordRequest(page: Page, kind = ERASURE) {
+  await page.getByLabel("The person asks for").selectOption(kind);
   await follow(button(page, "Record the request"));
+}
+
+export async function confirmIdentity(page: Page) {
+  await page.getByLabel("How do you know?").selectOption("They replied from their address");
   await follow(button(page, "Confirm the identity"));
+}
+
+/** Erases the person on the page that states what this covers. */
+export async function confirmErasure(page: Page, wait = "Now") {
+  await page.getByLabel("Destroy the keys").selectOption(wait);
+  await follow(button(page, "Erase this person"));
+}
+
+export async function closeCase(page: Page, outcome = "Fulfilled", explanation?: string) {
+  await page.getByLabel("Outcome").selectOption(outcome);
+  if (explanation !== undefined) await page.getByLabel("Explanation").fill(explanation);
+  await follow(button(page, "Close the case"));
+}
+
+/** Records a request, confirms the identity, and returns the address of the case. */
+export async function openCase(page: Page, query: string, kind = ERASURE) {
+  await openPerson(page, query);
+  await recordRequest(page, kind);
+  await confirmIdentity(page);
   return page.url();
 }
 

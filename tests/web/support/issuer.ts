@@ -3,6 +3,7 @@ import { generateKeyPairSync, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
 
 import Provider, { type Configuration } from "oidc-provider";
 
@@ -26,6 +27,8 @@ export interface Product {
   /** The claims of an access token for the requested scopes. Without this, access tokens are opaque. */
   claims?: (account: Account, scopes: string[]) => object;
   issuesRefreshToken: (scopes: string[]) => boolean;
+  /** A scope without which it refuses a refresh. */
+  refreshScope?: string;
 }
 
 /** Its tokens have the claims that nodes read by default, and the subject as `account`. */
@@ -54,10 +57,7 @@ export class Issuer {
     server.on("request", (request: IncomingMessage, response: ServerResponse) => {
       const { pathname, searchParams } = new URL(request.url!, this.url);
       if (pathname === "/auth") this.scopes = searchParams.get("scope")!.split(" ");
-      const served = request.url!.startsWith("/login/")
-        ? this.#login(request, response)
-        : this.#provider.callback()(request, response);
-      served.catch((error: Error) => response.writeHead(500).end(error.message));
+      this.#serve(pathname, request, response).catch((error: Error) => response.writeHead(500).end(error.message));
     });
   }
 
@@ -123,6 +123,21 @@ export class Issuer {
         },
       },
     };
+  }
+
+  async #serve(path: string, request: IncomingMessage, response: ServerResponse) {
+    if (path.startsWith("/login/")) return this.#login(request, response);
+    const { refreshScope } = this.product;
+    if (path === "/token" && refreshScope) {
+      const { scope = "", ...body } = Object.fromEntries(new URLSearchParams(await text(request)));
+      if (body.grant_type === "refresh_token" && !scope.split(" ").includes(refreshScope)) {
+        const refusal = JSON.stringify({ error: "invalid_request", error_description: "AADSTS90009" });
+        return void response.writeHead(400, { "content-type": "application/json" }).end(refusal);
+      }
+      // The library does not know the product's scopes. It accepts a body that is already parsed.
+      Object.assign(request, { body });
+    }
+    return this.#provider.callback()(request, response);
   }
 
   /** Asks for the account, and grants the console its scopes, as a company's own provider does. */

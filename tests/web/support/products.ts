@@ -30,6 +30,7 @@ export const PRODUCTS = {
       ...(scopes.includes("profile") ? { oid: sub, name } : {}),
     }),
     issuesRefreshToken: (scopes) => scopes.includes("offline_access"),
+    refreshScope: "api://CLIENT_ID/access",
   },
   Google: { issuesRefreshToken: () => false },
 } satisfies Record<string, Product>;

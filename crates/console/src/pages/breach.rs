@@ -9,7 +9,7 @@ use eunoe_views::queries::list_breaches;
 use maud::{Markup, html};
 
 use super::breaches;
-use crate::forms::{area, field, form, hidden, once, primary, select, time_field};
+use crate::forms::{area, choose, field, form, hidden, once, primary, select, time_field};
 use crate::problem::{Problem, ask};
 use crate::reply::Reply;
 use crate::visit::Visit;
@@ -28,7 +28,7 @@ pub(super) fn open_form(visit: &Visit) -> Markup {
         "open-breach",
         html! {
             (once())
-            (select("What was compromised", "scope", &scopes, 0))
+            (choose("What was compromised", "scope", &scopes))
             (field("Its reference, role, name or node id", "target", "text", "", false))
             (time_field("Since", "since", true))
             (time_field("Known since, if not just now", "aware", false))
@@ -41,7 +41,7 @@ pub(super) fn open_form(visit: &Visit) -> Markup {
 pub(crate) async fn open(visit: &Visit) -> Result<Reply, Problem> {
     let query = &visit.query;
     let mut request = OpenBreachRequest {
-        scope: query.number("scope")?,
+        scope: query.choice("scope")?,
         since_time: query.time("since")?,
         aware_time: query.time("aware")?,
         description: query.get("description").to_owned(),

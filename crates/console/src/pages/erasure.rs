@@ -10,7 +10,7 @@ use eunoe_views::page::wording::timestamp;
 use maud::{Markup, html};
 
 use crate::evidence::{Checked, check, recipients};
-use crate::forms::{action_link, button, folded, form, hidden, refresh, select};
+use crate::forms::{action_link, button, choose, folded, form, hidden, refresh};
 use crate::layout::ERASURES;
 use crate::problem::{Problem, ask};
 use crate::reply::Reply;
@@ -100,7 +100,7 @@ pub(crate) async fn waive(visit: &Visit) -> Result<Reply, Problem> {
     let request = WaiveNotificationRequest {
         recipient: query.get("recipient").to_owned(),
         erasure_id: id.to_owned(),
-        ground: query.number("ground")?,
+        ground: query.choice("ground")?,
         ..Default::default()
     };
     ask(visit.client().await?.waive_notification(request)).await?;
@@ -225,7 +225,7 @@ fn waive_form(visit: &Visit, id: &str, recipient: &str) -> Markup {
         "waive",
         html! {
             p.soft { "The recipient then does not get this notification, and the annex permanently records your ground." }
-            (hidden("id", id)) (hidden("recipient", recipient)) (select("Ground", "ground", &grounds, 0)) (button("Waive the notification"))
+            (hidden("id", id)) (hidden("recipient", recipient)) (choose("Ground", "ground", &grounds)) (button("Waive the notification"))
         },
     )
 }

@@ -8,7 +8,7 @@ use eunoe_client::types::{
 use eunoe_client::{Client, input};
 use maud::{Markup, html};
 
-use crate::forms::{action_link, area, field, folded, form, once, primary, select};
+use crate::forms::{action_link, area, choose, field, folded, form, once, primary};
 use crate::layout::HOLDS;
 use crate::problem::{Problem, ask};
 use crate::query::ROWS;
@@ -107,7 +107,7 @@ pub(super) fn place_form(visit: &Visit, target: Markup) -> Markup {
         "place-hold",
         html! {
             (target) (once())
-            (select("Ground (Art. 17(3))", "ground", &grounds, 0))
+            (choose("Ground (Art. 17(3))", "ground", &grounds))
             (field("Review on", "review", "date", "", true))
             (area("Note on the hold", "note", ""))
             (primary("Place the hold"))
@@ -122,7 +122,7 @@ pub(crate) async fn place(visit: &Visit) -> Result<Reply, Problem> {
             "" => Target::Subject(query.subject()?),
             reference => Target::Conversation(input::by_ref(reference)),
         }),
-        ground: query.number("ground")?,
+        ground: query.choice("ground")?,
         review_time: query.time("review")?,
         note: query.get("note").to_owned(),
         request_id: query.get("request").to_owned(),

@@ -7,6 +7,7 @@ use eunoe_views::queries::{check_cluster, check_tenant};
 use maud::{Markup, html};
 
 use super::{people, urgent};
+use crate::layout::{BREACHES, CASES, ERASURES, HOLDS};
 use crate::problem::{Problem, ask};
 use crate::visit::Visit;
 use crate::widgets::{Tone, badge, card, prose, text};
@@ -63,6 +64,19 @@ fn result(finding: &Finding) -> (Tone, &'static str) {
     }
 }
 
+/// Returns the address of the page on which a finding is fixed, and the text of its link.
+fn fixing_page(finding: &Finding) -> Option<(&'static str, &'static str)> {
+    Some(match finding.check.as_str() {
+        "cases" => (CASES.path, "Answer the open cases"),
+        "holds" => (HOLDS.path, "Review the holds and deferred erasures"),
+        "breaches" => (BREACHES.path, "Update the breaches"),
+        "readers" => (BREACHES.path, "Record a breach"),
+        "notifications" => (ERASURES.path, "See the pending notifications"),
+        "brake" => ("brake", "Release or cancel the braked erasures"),
+        _ => return None,
+    })
+}
+
 fn list(findings: &[Finding]) -> Markup {
     html! {
         ul.findings {
@@ -76,7 +90,10 @@ fn list(findings: &[Finding]) -> Markup {
                             span.soft { (text(&finding.article)) }
                         }
                         p { (prose(&finding.message)) }
-                        @if !finding.fix.is_empty() { p.soft { "Fix: " (prose(&finding.fix)) } }
+                        @if !finding.fix.is_empty() {
+                            @if let Some((path, label)) = fixing_page(finding) { p { a href=(path) { (label) } } }
+                            p.soft { "Fix: " (prose(&finding.fix)) }
+                        }
                     }
                 }
             }

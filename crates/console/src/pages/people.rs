@@ -9,7 +9,7 @@ use eunoe_views::page::wording::counted;
 use eunoe_views::queries::find_page;
 use maud::{Markup, html};
 
-use super::case::actions::open_form;
+use super::case::record::open_form;
 use crate::forms::{button, field, form, hidden, person, primary};
 use crate::problem::{Problem, ask};
 use crate::query::ROWS;

@@ -1,4 +1,4 @@
-//! One person: what is stored, their consents, restriction, holds, recipients and cases.
+//! One person: what is stored, their consents, restriction, holds, recipients, cases and readers.
 
 use eunoe_cli_common::json::short;
 use eunoe_client::Client;
@@ -9,8 +9,8 @@ use eunoe_views::page::country;
 use eunoe_views::page::wording::{counted, listed};
 use maud::{Markup, html};
 
-use super::case::actions::open_form;
-use super::{cases, holds};
+use super::case::record::{further_forms, open_form};
+use super::{cases, holds, readers};
 use crate::forms::{self, button, folded, form};
 use crate::problem::{Problem, ask};
 use crate::visit::Visit;
@@ -25,7 +25,9 @@ pub(super) async fn describe(client: &Client, subject: &str) -> Result<DescribeS
 }
 
 pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
-    let person = describe(&visit.client().await?, &visit.query.subject()?).await?;
+    let client = visit.client().await?;
+    let person = describe(&client, &visit.query.subject()?).await?;
+    let readers = readers::section(visit, &client, &person.subject).await;
     let status = person.status.clone().unwrap_or_default();
     let known = person.facts.clone().unwrap_or_default();
     let recipients = known.recipients.iter().map(|recipient| {
@@ -54,6 +56,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
             (table(&cases::COLUMNS, person.cases.iter().map(cases::row), "No request of this person is recorded."))
             h3 { "Record a new request" }
             (open_form(visit, &person.subject))
+            @if person.has_data { (further_forms(visit, &person)) }
         }))
         (card("Consents and objections", table(&["Purpose", "State", "Since"], status.decisions.iter().map(decision), "The person has made no choice.")))
         (card("Legal holds", html! {
@@ -61,6 +64,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
             (folded("Place a hold on this person", holds::place_form(visit, forms::person(&person.subject))))
         }))
         (card("Recipients that may have their data", table(&["Recipient", "Country", "Purposes"], recipients, "The processing policy names no recipient.")))
+        (card("Who read or exported their data", readers))
     })
 }
 

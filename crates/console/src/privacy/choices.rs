@@ -4,7 +4,7 @@ use eunoe_client::types::{
     DescribeSubjectResponse, LegalBasis, ObjectToPurposeRequest, Purpose, PurposeState, SubjectStatus,
     WithdrawConsentRequest,
 };
-use eunoe_views::export::html::{block, details, inline, list as joined};
+use eunoe_views::export::html::{block, details, list as joined};
 use maud::{Markup, html};
 use url::form_urlencoded::byte_serialize;
 
@@ -13,6 +13,7 @@ use crate::forms::{area, hidden, irreversible};
 use crate::problem::{Problem, ask};
 use crate::reply::Reply;
 use crate::widgets::card;
+use eunoe_views::page::html::inline;
 
 /// What a person can do about a purpose.
 #[derive(Clone, Copy, PartialEq, Eq)]

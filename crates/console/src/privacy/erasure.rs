@@ -2,7 +2,7 @@
 
 use eunoe_client::erasure_types::{ErasureReason, ErasureState, RequestErasureRequest, Target};
 use eunoe_views::confirmation::{erasure_state, recipient_state};
-use eunoe_views::export::html::{details, inline, list};
+use eunoe_views::export::html::{details, list};
 use maud::{Markup, html};
 
 use super::person::Person;
@@ -12,6 +12,7 @@ use crate::problem::{Problem, ask};
 use crate::reply::Reply;
 use crate::visit::{TICKET_LIFETIME, Ticket};
 use crate::widgets::card;
+use eunoe_views::page::html::inline;
 
 pub(super) async fn preview(person: &Person<'_>) -> Result<Reply, Problem> {
     let l = person.l;

@@ -6,7 +6,7 @@ use eunoe_client::Client;
 use eunoe_client::accountability_types::{Access, ListAccessesRequest};
 use eunoe_client::types::{ExportSubjectRequest, Notice};
 use eunoe_views::export::facts;
-use eunoe_views::export::html::{block, inline};
+use eunoe_views::export::html::block;
 use eunoe_views::language::Language;
 use maud::{Markup, html};
 
@@ -17,6 +17,7 @@ use crate::forms::primary;
 use crate::problem::{Problem, ask};
 use crate::reply::Reply;
 use crate::widgets::{card, table};
+use eunoe_views::page::html::inline;
 
 /// The number of reads that the page lists.
 const READS_MAX: usize = 20;
@@ -111,10 +112,7 @@ fn read(l: Language, access: &Access) -> [Markup; 3] {
     let who = match reader.role.as_str() {
         _ if reader.is_owner => html! { (l.text("you")) },
         _ if !access.recipient.is_empty() => inline(&access.recipient),
-        "platform" => html! { (l.text("reader_platform")) },
-        "agent" => html! { (l.text("reader_agent")) },
-        "dpo" => html! { (l.text("dpo")) },
-        role => l.with("role", &[inline(role)]),
+        role => l.role(role),
     };
     [
         l.time(access.first_time),

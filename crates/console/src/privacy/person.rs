@@ -2,8 +2,8 @@
 
 use eunoe_client::Client;
 use eunoe_client::types::{DescribeSubjectRequest, DescribeSubjectResponse};
-use eunoe_views::export::html::inline;
 use eunoe_views::language::Language;
+use eunoe_views::page::html::inline;
 use maud::{Markup, html};
 
 use crate::forms::{form, hidden};

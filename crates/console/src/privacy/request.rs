@@ -1,13 +1,14 @@
 //! The requests that the company must answer: a rectification, a restriction or a full copy.
 
 use eunoe_client::types::{CaseKind, OpenCaseRequest};
-use eunoe_views::export::html::{details, inline};
+use eunoe_views::export::html::details;
 use maud::{Markup, html};
 
 use super::person::Person;
 use crate::forms::{area, button, select};
 use crate::problem::{Problem, ask};
 use crate::widgets::card;
+use eunoe_views::page::html::inline;
 
 pub(super) fn form(person: &Person<'_>) -> Markup {
     let l = person.l;

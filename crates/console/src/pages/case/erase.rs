@@ -6,7 +6,7 @@ use maud::{Markup, html};
 
 use super::actions::to_case;
 use super::state::{State, named_case};
-use crate::forms::{form, hidden, irreversible, once, select};
+use crate::forms::{choose, form, hidden, irreversible, once};
 use crate::problem::Problem;
 use crate::reply::Reply;
 use crate::visit::{TICKET_LIFETIME, Ticket, Visit};
@@ -51,7 +51,7 @@ pub(crate) async fn preview(visit: &Visit) -> Result<Markup, Problem> {
             p { "Recipients that may be notified, and must erase their own copies: " (text(&listed(&recipients))) "." }
             p { "It does not cover your other systems, or mentions of the person in other people's messages that are not marked as being about them." }
             @if person.held {
-                p.notice.warn { "A legal hold keeps some of this data. The person is restricted, and erased when the last hold is released. If you choose Now, what no hold covers is erased immediately. That includes their attributes, so you can then find them only by their reference or their messages." }
+                p.notice.warn { "A legal hold keeps some of this data. The person is restricted, and erased when the last hold is released. If you choose Now, their own support conversations that no hold covers are erased immediately, and so are their attributes, except those that identify them." }
             }
             @if state.case.file_number.is_empty() {
                 p.notice { "The case has no file number. After the erasure it no longer shows whom to answer, so note its number: " (code(&state.case.id)) }
@@ -59,7 +59,7 @@ pub(crate) async fn preview(visit: &Visit) -> Result<Markup, Problem> {
             (form(visit, "erase", html! {
                 p { "The data is no longer served from your click on. Unless you choose to wait, " strong { "this cannot be undone" } "." }
                 (hidden("id", &state.case.id)) (once())
-                (select("Destroy the keys", "wait", &waits, 0))
+                (choose("Destroy the keys", "wait", &waits))
                 (irreversible("Erase this person"))
                 a.button href={ "case?id=" (state.case.id) } { "Back" }
             }))
@@ -79,7 +79,7 @@ pub(crate) async fn request(visit: &Visit) -> Result<Reply, Problem> {
         request_id: visit.query.get("request").to_owned(),
         reason: ErasureReason::SubjectRequest.into(),
         urgent: true,
-        hold_seconds: visit.query.number("wait")?,
+        hold_seconds: visit.query.choice("wait")?,
         case_id: case.id.clone(),
         ..Default::default()
     };

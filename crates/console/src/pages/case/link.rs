@@ -16,7 +16,7 @@ pub(super) fn link_form(visit: &Visit, id: &str) -> Markup {
         "link",
         html! {
             p.soft { "On their privacy page, the person can download their data without the private notes of conversations, withdraw, object, erase and send further requests." }
-            (hidden("id", id)) (forms::language()) (select("Valid for", "lifetime", &lifetimes, 0)) (button("Create a link"))
+            (hidden("id", id)) (forms::page_language()) (select("Valid for", "lifetime", &lifetimes, 0)) (button("Create a link"))
         },
     )
 }
@@ -31,13 +31,10 @@ pub(crate) async fn create(visit: &Visit) -> Result<Markup, Problem> {
         ..Default::default()
     };
     let created = ask(client.create_privacy_link(request)).await?;
-    let language = visit.query.language().unwrap_or_default();
-    let url = format!(
-        "{}/privacy/{}/?lang={}",
-        visit.console.gate.origin,
-        created.token,
-        language.tag()
-    );
+    let mut url = format!("{}/privacy/{}/", visit.console.gate.origin, created.token);
+    if let Some(language) = visit.query.language() {
+        url.push_str(&format!("?lang={}", language.tag()));
+    }
     Ok(card(
         "The person's link",
         html! {

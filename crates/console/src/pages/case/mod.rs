@@ -1,35 +1,123 @@
-//! One case, with the next steps that its state allows.
+//! One case. The card of its next step comes first.
 
 pub(crate) mod actions;
+pub(crate) mod close;
 pub(crate) mod erase;
 pub(crate) mod files;
 mod letter;
 pub(crate) mod link;
+mod next;
+pub(crate) mod record;
+pub(crate) mod rectify;
 mod state;
 
 use std::time::SystemTime;
 
 use eunoe_cli_common::json::short;
+use eunoe_client::Client;
 use eunoe_client::erasure_types::ErasureState;
-use eunoe_client::types::{CaseKind, CaseStep, CaseStepKind, Timestamp};
+use eunoe_client::types::{Case, CaseKind, CaseStep, CaseStepKind, Timestamp};
 use eunoe_views::confirmation::Progress;
 use maud::{Markup, html};
 
 use super::{cases, erasure, person};
 use crate::forms::{self, action_link, button, folded, form, hidden, primary, refresh};
 use crate::problem::Problem;
+use crate::reply::Reply;
 use crate::visit::Visit;
 use crate::widgets::{aside, card, code, facts, table, text, time, words};
+use next::{Step, Work};
 use state::{State, kept_ticket};
 
-pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
+pub(crate) async fn page(visit: &Visit) -> Result<Reply, Problem> {
     let client = visit.client().await?;
     let state = State::read(visit, &client).await?;
     let case = &state.case;
     let progress = state.progress(&client).await?;
-    let is_open = case.close_time.is_none();
-    let erased = match &progress {
-        Some(Progress::Started(started, _)) => {
+    let next = state.next_step();
+    let cards = step_cards(visit, &state, progress.as_ref());
+    let (first, later): (Vec<_>, Vec<_>) = cards.into_iter().partition(|card| card.step == next);
+    let content = html! {
+        @if progress.is_none() && state.person.is_none() {
+            p.notice.warn {
+                "Another request started this person's erasure, so this case has no receipt. Its requester may still be able to cancel it. Check "
+                a href="erasures" { "the erasures" } " before you answer."
+            }
+        }
+        @for it in first { section.card.next { p.eyebrow { "Next step" } h2 { (it.title) } (it.content) } }
+        @if let Some(progress) = &progress { (card("Erasure", erasure_of(visit, &client, case, progress).await)) }
+        (card("Request", html! { (request(&state)) (actions::file_number_form(visit, case)) }))
+        @if let Some(described) = &state.person {
+            (card("Person", html! {
+                (person::stored(described))
+                (form(visit, "person", html! { (forms::person(&described.subject)) (button("Show everything about the person")) }))
+            }))
+        }
+        @if state.actionable().is_some() { (card("Other actions", other_actions(visit, case, next))) }
+        @for it in later { (card(it.title, it.content)) }
+        (card("History", table(&["When", "Step", "By"], state.steps.iter().map(step), "No step is recorded.")))
+    };
+    Ok(Reply::Titled(title(case.kind()), content))
+}
+
+fn title(kind: CaseKind) -> &'static str {
+    match kind {
+        CaseKind::Access => "Request for access",
+        CaseKind::Rectification => "Request for rectification",
+        CaseKind::Erasure => "Request for erasure",
+        CaseKind::Restriction => "Request for restriction",
+        CaseKind::Portability => "Request for portability",
+        CaseKind::Objection => "Objection",
+        CaseKind::Review => "Request for a human review",
+        CaseKind::Unspecified => "Case",
+    }
+}
+
+/// The card on which a step is taken.
+struct StepCard {
+    step: Step,
+    title: &'static str,
+    content: Markup,
+}
+
+/// Returns the cards of the steps that are possible now.
+fn step_cards(visit: &Visit, state: &State, progress: Option<&Progress>) -> Vec<StepCard> {
+    let id = &state.case.id;
+    let next = state.next_step();
+    let mut cards = Vec::new();
+    let mut add = |step, title, content| cards.push(StepCard { step, title, content });
+    match next {
+        Step::SendAnswer => add(next, "Answer", answer(visit, state, progress)),
+        Step::ConfirmIdentity => add(next, "Confirm the identity", actions::identity_form(visit, id)),
+        Step::Work(Work::Erasure) => add(next, "Erase the person", erase_link(visit, id)),
+        Step::Work(Work::Restriction) => {
+            add(next, "Restrict the processing", actions::restrict_form(visit, id))
+        }
+        // These two may be repeated, so their cards stay while the case is open.
+        Step::Work(Work::Copy | Work::Rectification) | Step::Close => {}
+    }
+    if state.answers_with_export() {
+        add(Step::Work(Work::Copy), "Answer", answer(visit, state, progress));
+    }
+    if let Some(person) = state
+        .actionable()
+        .filter(|_| state.case.kind() == CaseKind::Rectification)
+    {
+        add(
+            Step::Work(Work::Rectification),
+            "Correct the data",
+            rectify::forms(visit, id, person),
+        );
+    }
+    if next != Step::SendAnswer {
+        add(Step::Close, "Close the case", close::close_form(visit, state));
+    }
+    cards
+}
+
+async fn erasure_of(visit: &Visit, client: &Client, case: &Case, progress: &Progress) -> Markup {
+    match progress {
+        Progress::Started(started, _) => {
             let ticket = kept_ticket(visit, case, started);
             let is_waiting = started
                 .hold_end_time
@@ -38,7 +126,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
                 !is_waiting && matches!(started.state(), ErasureState::Fenced | ErasureState::Rekeyed);
             html! {
                 (erasure::summary(visit, started))
-                (erasure::evidence(visit, &client, started, ticket.as_ref()).await)
+                (erasure::evidence(visit, client, started, ticket.as_ref()).await)
                 @if ticket.is_some() {
                     p.soft[!is_waiting].notice[is_waiting].warn[is_waiting] { "Only the ticket shows whom the receipt is about. Give it to the person: the console keeps it for a day, and until it restarts." }
                     p.actions { a.button href={ "ticket?id=" (case.id) } { "Download the ticket" } }
@@ -50,33 +138,11 @@ pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
                 @if is_running { (refresh("Update this page automatically", 3)) }
             }
         }
-        Some(Progress::Deferred) => {
+        Progress::Deferred => {
             html! { p { "The erasure is recorded, and starts when no legal hold or restore defers it, unless it needs your decision first. " a href="holds" { "See the deferred erasures" } "." } }
         }
-        Some(Progress::Dropped) => html! { p { "The deferred erasure was cancelled." } },
-        None => Markup::default(),
-    };
-    Ok(html! {
-        (card("Request", html! { (request(&state)) (actions::file_number_form(visit, case)) }))
-        @if !is_open || state.answers_with_export() { (card("Answer", answer(visit, &state, progress.as_ref()))) }
-        @if let Some(described) = &state.person {
-            (card("Person", html! {
-                (person::stored(described))
-                (form(visit, "person", html! { (forms::person(&described.subject)) (button("Show everything about the person")) }))
-            }))
-            @if is_open && !state.is_confirmed() { (card("Confirm the identity", actions::identity_form(visit, &case.id))) }
-            @else if is_open && described.has_data { (card("Act on the request", acts(visit, &state))) }
-        }
-        @if progress.is_none() && state.person.is_none() {
-            p.notice.warn {
-                "Another request started this person's erasure, so this case has no receipt. Its requester may still be able to cancel it. Check "
-                a href="erasures" { "the erasures" } " before you answer."
-            }
-        }
-        @if progress.is_some() { (card("Erasure", erased)) }
-        @if is_open { (card("Close the case", actions::close_form(visit, &state))) }
-        (card("History", table(&["When", "Step", "By"], state.steps.iter().map(step), "No step is recorded.")))
-    })
+        Progress::Dropped => html! { p { "The deferred erasure was cancelled." } },
+    }
 }
 
 fn request(state: &State) -> Markup {
@@ -127,15 +193,24 @@ fn answer(visit: &Visit, state: &State, progress: Option<&Progress>) -> Markup {
             @else { p.notice.warn { "The console does not have the ticket, so the answer includes none." } }
         }
         (form(visit, "answer", html! { (fields) (primary("Download the answer")) }))
+        @if state.next_step() == Step::Work(Work::Copy) {
+            p { "After the download, " a href={ "case?id=" (state.case.id) } { "go on to close the case" } "." }
+        }
         @if visit.console.is_read_only && state.case.close_time.is_some() {
             form.fields action="confirmation" { (fields) (primary("Download only the letter")) }
         }
     }
 }
 
-fn acts(visit: &Visit, state: &State) -> Markup {
-    let case = &state.case;
-    let id = hidden("id", &state.case.id);
+fn erase_link(visit: &Visit, id: &str) -> Markup {
+    html! {
+        p.soft { "The next page shows what this covers. Download the export first if the person wants a copy." }
+        p.actions { (action_link(visit, "erase", id, "Erase…")) }
+    }
+}
+
+/// A person often asks for more than one thing, so every case offers what is not its next step.
+fn other_actions(visit: &Visit, case: &Case, next: Step) -> Markup {
     let article = if case.kind() == CaseKind::Portability {
         "what the person provided (Art. 20)"
     } else {
@@ -144,12 +219,12 @@ fn acts(visit: &Visit, state: &State) -> Markup {
     html! {
         h3 { "Send a copy" }
         p.soft { "The export is a ZIP file with " (article) "." }
-        (form(visit, "export", html! { (id) (forms::language()) (button("Download the export")) }))
-        h3 { "Erase the person" }
-        p.soft { "The next page shows what this covers. Download the export first if the person wants a copy." }
-        p.actions { (action_link(visit, "erase", &case.id, "Erase…")) }
+        (form(visit, "export", html! { (hidden("id", &case.id)) (forms::language()) (button("Download the export")) }))
+        @if next != Step::Work(Work::Erasure) { h3 { "Erase the person" } (erase_link(visit, &case.id)) }
         (folded("Let the person act themselves", link::link_form(visit, &case.id)))
-        (folded("Restrict the processing", actions::restrict_form(visit, &case.id)))
+        @if next != Step::Work(Work::Restriction) {
+            (folded("Restrict the processing", actions::restrict_form(visit, &case.id)))
+        }
     }
 }
 

@@ -3,9 +3,10 @@
 use axum::http::StatusCode;
 use eunoe_client::Client;
 use eunoe_client::erasure_types::Erasure;
-use eunoe_client::types::{Case, CaseKind, CaseStep, CaseStepKind, DescribeSubjectResponse, GetCaseRequest};
+use eunoe_client::types::{Case, CaseStep, CaseStepKind, DescribeSubjectResponse, GetCaseRequest};
 use eunoe_views::confirmation::Progress;
 
+use super::next::Work;
 use crate::pages::person::describe;
 use crate::problem::{Problem, ask};
 use crate::visit::{Ticket, Visit};
@@ -74,12 +75,20 @@ impl State {
     }
 
     pub(super) fn asks_for_copy(&self) -> bool {
-        [CaseKind::Access, CaseKind::Portability].contains(&self.case.kind())
+        Work::of(self.case.kind()) == Some(Work::Copy)
+    }
+
+    /// Returns the person, if the case allows acting on their data.
+    pub(super) fn actionable(&self) -> Option<&DescribeSubjectResponse> {
+        let is_allowed = self.is_confirmed() && self.case.close_time.is_none();
+        self.person
+            .as_ref()
+            .filter(|person| is_allowed && person.has_data)
     }
 
     /// A DPO may export only while the case is open.
     pub(super) fn answers_with_export(&self) -> bool {
-        self.asks_for_copy() && self.has_data() && self.is_confirmed() && self.case.close_time.is_none()
+        self.asks_for_copy() && self.actionable().is_some()
     }
 
     /// Returns how far the last erasure for the case has come, without its recipients.

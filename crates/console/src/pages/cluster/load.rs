@@ -19,26 +19,20 @@ pub(super) fn load(nodes: &[&Node]) -> Markup {
 }
 
 fn row(id: u64, load: &NodeLoad) -> [Markup; 5] {
-    let per_second = |count: u64| count as f64 * 1_000.0 / load.period_ms.max(1) as f64;
     let ms = |us: u64| format!("{:.1} ms", us as f64 / 1_000.0);
-    let used = load
-        .disk_bytes
-        .saturating_sub(load.disk_free_bytes)
-        .saturating_mul(100)
-        .checked_div(load.disk_bytes);
     [
         html! { strong { "Node " (id) } },
-        text(&format!("{:.1} a second", per_second(load.calls))),
+        text(&format!("{:.1} a second", load.per_second(load.calls))),
         html! { @if load.calls == 0 { "No calls" } @else { "Median " (ms(load.median_us)) (aside(&format!("99 % within {}", ms(load.p99_us)))) } },
         text(&format!(
             "{} a second",
             BinaryBytes(load.log_bytes.saturating_mul(1_000) / load.period_ms.max(1))
         )),
-        used.map_or_else(
+        load.disk_used_percent().map_or_else(
             || text("Unknown"),
             |used| {
                 html! {
-                    (badge(if used >= 85 { Tone::Bad } else { Tone::Plain }, &format!("{used} % used")))
+                    (badge(if used >= 85.0 { Tone::Bad } else { Tone::Plain }, &format!("{used:.0} % used")))
                     (aside(&format!("{} free", BinaryBytes(load.disk_free_bytes))))
                 }
             },

@@ -1,4 +1,9 @@
-//! Nodes by country, key shares, Raft groups and backups.
+//! The cluster: a verdict, a drawing and graphs, and then the details of nodes, key shares, groups and backups.
+
+mod graphs;
+mod load;
+mod map;
+mod verdict;
 
 use std::collections::BTreeMap;
 
@@ -9,7 +14,7 @@ use eunoe_client::cluster_types::{
 };
 use eunoe_views::cluster::replicas::{move_text, replication_text};
 use eunoe_views::cluster::status::{OUTDATED, joint_text, reason_name, root_text, state_name};
-use eunoe_views::cluster::{backup, clock, key_export, tolerance};
+use eunoe_views::cluster::{backup, clock, key_export};
 use eunoe_views::page::country;
 use eunoe_views::page::wording::{capitalized, or_else, timestamp};
 use eunoe_views::ropa::terms::placement;
@@ -26,7 +31,12 @@ const SETS_MAX: usize = 5;
 pub(crate) async fn page(global: &Global) -> Result<Markup, Problem> {
     let client = ask(operator_client(global, None)).await?;
     let cluster = client.cluster();
-    let (status, listed) = tokio::join!(ask(cluster.status()), ask(cluster.backups()));
+    let (status, findings, history, listed) = tokio::join!(
+        ask(cluster.status()),
+        ask(cluster.check()),
+        ask(cluster.load_history()),
+        ask(cluster.backups())
+    );
     let status = status?;
     let nodes = Vec::from_iter(
         status
@@ -50,15 +60,13 @@ pub(crate) async fn page(global: &Global) -> Result<Markup, Problem> {
         "Log",
         "State",
     ];
-    let tolerated = status
-        .survival
-        .as_ref()
-        .and_then(|it| tolerance::to_text(&it.tolerances));
     let groups = status.groups.iter().map(|group| group_row(group, &status));
     Ok(html! {
+        (verdict::banner(&status, findings))
+        (card("Sites and round trips", map::drawing(&status, &nodes)))
+        (card("The last hour", history.map_or_else(|problem| problem.notice(), |it| graphs::all(&it))))
         (refresh("Update every five seconds", 5))
-        (figures(&status, &nodes))
-        (super::load::load(&nodes))
+        (load::load(&nodes))
         (card("Nodes by country", html! {
             @for (country, nodes) in &countries {
                 h3 { (text(country)) }
@@ -73,32 +81,12 @@ pub(crate) async fn page(global: &Global) -> Result<Markup, Problem> {
         }))
         (card("Key shares", shares(&status)))
         (card("Raft groups", html! {
-            @if let Some(line) = tolerated { p { (sentence(&line)) } }
             @if let Some(replication) = &status.replication { p.soft { (replication_text(replication)) } }
             (table(&columns, groups, "No group has started."))
         }))
         (card("Backups", backups(&status, listed)))
         (card("About this cluster", about(&status)))
     })
-}
-
-fn figures(status: &GetStatusResponse, nodes: &[&Node]) -> Markup {
-    let reachable = nodes.iter().filter(|node| node.reachable).count();
-    let is_serving = |group: &&Group| group.leader.is_some() && has_quorum(group, status);
-    let serving = status.groups.iter().filter(is_serving).count();
-    let mut figures = vec![
-        ("Nodes reachable", reachable, nodes.len()),
-        ("Groups available", serving, status.groups.len()),
-    ];
-    let root = status.root.iter();
-    figures.extend(root.map(|root| ("Key shares available", root.present.len(), root.holders.len())));
-    html! {
-        dl.figures {
-            @for (label, count, all) in figures {
-                div.card.short[count < all] { dt { (label) } dd { (count) " " span { "of " (all) } } }
-            }
-        }
-    }
 }
 
 /// A node that has lost its majority may still report itself as the leader.
@@ -108,19 +96,27 @@ fn has_quorum(group: &Group, status: &GetStatusResponse) -> bool {
         .is_none_or(|it| it.losses_left.is_some())
 }
 
-fn node_row(node: &Node) -> [Markup; 5] {
-    let status = match &node.suspension {
-        Some(suspension) => badge(
-            Tone::Bad,
-            &format!("Suspended: {}", words(reason_name(suspension))),
-        ),
-        None if !node.reachable => badge(Tone::Bad, "Unreachable"),
+/// Returns whether a node works, in a few words.
+fn condition(node: &Node) -> (Tone, String) {
+    let (tone, label) = match &node.suspension {
+        Some(suspension) => {
+            return (
+                Tone::Bad,
+                format!("Suspended: {}", words(reason_name(suspension))),
+            );
+        }
+        None if !node.reachable => (Tone::Bad, "Unreachable"),
         // A recovery holder never has the root key, so it is not sealed.
-        None if node.recovery => badge(Tone::Good, "Reachable"),
-        None if node.unsealed == Some(false) => badge(Tone::Warn, "Sealed"),
-        None if node.lease_left_ms == Some(0) => badge(Tone::Warn, "Key lease expired"),
-        None => badge(Tone::Good, "Reachable"),
+        None if node.recovery => (Tone::Good, "Reachable"),
+        None if node.unsealed == Some(false) => (Tone::Warn, "Sealed"),
+        None if node.lease_left_ms == Some(0) => (Tone::Warn, "Key lease expired"),
+        None => (Tone::Good, "Reachable"),
     };
+    (tone, label.to_owned())
+}
+
+fn node_row(node: &Node) -> [Markup; 5] {
+    let (tone, label) = condition(node);
     let share = match node.share_kept {
         Some(true) => badge(Tone::Good, "Held"),
         Some(false) => badge(Tone::Warn, "Not held"),
@@ -134,7 +130,7 @@ fn node_row(node: &Node) -> [Markup; 5] {
     [
         html! { strong { "Node " (node.id) } (aside(&words(role))) },
         html! { (text(&node.site)) (aside(&node.client_address)) },
-        status,
+        badge(tone, &label),
         html! { (share) (aside(&format!("Vault: {}", or_else(&node.vault_class, "unknown")))) },
         text(&if node.reachable {
             ids(&node.leader_of)
