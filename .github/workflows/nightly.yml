@@ -8,12 +8,6 @@ on:
 permissions:
   contents: read
 
-env:
-  # The checkout belongs to another user than the container's.
-  GIT_CONFIG_COUNT: 1
-  GIT_CONFIG_KEY_0: safe.directory
-  GIT_CONFIG_VALUE_0: "*"
-
 jobs:
   long:
     name: ${{ matrix.command }}
@@ -34,14 +28,13 @@ jobs:
             command: cargo check --locked -p eunoe-client -p eunoe-evidence -p eunoe-proto
     runs-on: ${{ vars.EUNOE_RUNNER || 'ubuntu-24.04' }}
     timeout-minutes: 360
-    container:
-      image: rust:${{ matrix.rust }}-bookworm
-      # The slow tests mount file systems and create network namespaces.
-      options: --init --privileged
     steps:
       - uses: actions/checkout@v4
         with:
           # The compatibility checks build earlier releases.
           fetch-depth: 0
           persist-credentials: false
-      - run: ${{ matrix.command }}
+      - run: scripts/hosted-runner.sh "$RUST" "$COMMAND"
+        env:
+          RUST: ${{ matrix.rust }}
+          COMMAND: ${{ matrix.command }}

@@ -31,15 +31,31 @@ jobs:
           path: target/dist
           if-no-files-found: error
 
-  publish:
-    needs: build
+  # The signing key is a secret of the environment `release`. The two jobs that have it install and build nothing, so no
+  # package can read it. This one fails before anything is public if the key cannot sign.
+  check-key:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    environment: release
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: |
+          mkdir target && cp LICENSE target
+          scripts/release/sign.sh target
+        env:
+          EUNOE_SIGNING_KEY: ${{ secrets.EUNOE_SIGNING_KEY }}
+
+  push:
+    needs: [build, check-key]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
-    # The signing key is a secret of this environment, so no other job can read it.
-    environment: release
     permissions:
-      contents: write
+      contents: read
       packages: write
+    outputs:
+      image: ${{ steps.push.outputs.image }}
     steps:
       - uses: actions/checkout@v4
         with:
@@ -48,7 +64,31 @@ jobs:
         with:
           name: dist
           path: target/dist
-      - run: scripts/release/publish.sh "$GITHUB_REF_NAME"
+      # Everything that downloads or can fail comes first, and has no token.
+      - run: scripts/tools/helm.sh version
+      - run: scripts/release/image.sh "$GITHUB_REF_NAME"
+      - id: push
+        run: scripts/release/push.sh "$GITHUB_REF_NAME"
         env:
+          GH_TOKEN: ${{ github.token }}
+
+  draft:
+    needs: push
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    environment: release
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          name: dist
+          path: target/dist
+      - run: scripts/release/draft.sh "$GITHUB_REF_NAME" "$IMAGE"
+        env:
+          IMAGE: ${{ needs.push.outputs.image }}
           GH_TOKEN: ${{ github.token }}
           EUNOE_SIGNING_KEY: ${{ secrets.EUNOE_SIGNING_KEY }}

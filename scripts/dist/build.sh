@@ -51,7 +51,11 @@ if ! grep -qx "version: $version" helm/eunoe/Chart.yaml; then
     echo "the chart does not have the programs' version $version" >&2
     exit 1
 fi
-tar -C helm --sort=name --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX --mtime="@$SOURCE_DATE_EPOCH" -c eunoe |
+mkdir "$work/chart"
+cp -r helm/eunoe "$work/chart"
+# A runtime would look for the bare name at Docker Hub.
+sed -i "s|^  repository: eunoe$|  repository: ${EUNOE_IMAGE:-eunoe}|" "$work/chart/eunoe/values.yaml"
+tar -C "$work/chart" --sort=name --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX --mtime="@$SOURCE_DATE_EPOCH" -c eunoe |
     gzip -n >"$work/dist/eunoe-$version.tgz"
 
 # The package has the same files, at Debian's paths.

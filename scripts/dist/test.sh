@@ -35,6 +35,7 @@ check() { # check PREFIX
 scripts/tools/helm.sh template chats "$dist"/*.tgz --set-json 'nodes=[{"id": 1, "site": "de/fra/fra1"}]' \
     --set prometheus.enabled=true,grafana.enabled=true >"$work/rendered"
 grep -q 'alert: EunoeNodeDown' "$work/rendered"
+grep -qF "image: \"${EUNOE_IMAGE:-eunoe}:" "$work/rendered"
 cd "$work"
 mkdir tarball
 tar -xf "$dist"/*.tar.gz -C tarball --strip-components 1

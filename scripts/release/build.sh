@@ -4,6 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . scripts/env.sh
+. scripts/release/registry.sh
 version="$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml)"
 if [ "${1:-}" != "v$version" ]; then
     echo "the tag must be v$version, which is the version in Cargo.toml" >&2
@@ -21,13 +22,6 @@ trap 'rm -rf "$scratch"' EXIT
 )
 . scripts/tools/node.sh
 npm pack --silent --workspace @eunoe/client --pack-destination "$dist"
-
-# The lock files have every dependency of the programs and of the TypeScript SDK, and also those of the tests.
-. scripts/tools/conda-tool.sh
-conda_tool syft 1.44.0 syft
-mkdir "$scratch/locks"
-cp Cargo.lock package-lock.json "$scratch/locks"
-SYFT_CHECK_FOR_APP_UPDATE=false SYFT_FILE_METADATA_SELECTION=none "$prefix/bin/syft" scan "dir:$scratch/locks" --quiet \
-    --source-name eunoe --source-version "$version" --output "cyclonedx-json=$dist/eunoe-$version.cdx.json"
+scripts/release/sbom.sh "$dist" "$version"
 scripts/release/checksums.sh "$dist"
 ls -1 "$dist"
