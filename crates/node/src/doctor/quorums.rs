@@ -154,7 +154,7 @@ pub(super) fn root(status: &Status) -> Vec<Finding> {
         );
     }
     check.or_passed(format!(
-        "The root key has {} shares and needs {}.",
+        "Shares of the root key: {} present, {} needed.",
         root.present.len(),
         root.threshold
     ))

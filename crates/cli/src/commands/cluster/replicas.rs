@@ -38,11 +38,11 @@ pub(crate) struct SetReplicasArgs {
     /// Turn the balancer on again
     #[arg(long, conflicts_with = "manual")]
     automatic: bool,
-    /// What the replicas of a group are spread over [at first: facility]
+    /// What the replicas of a group are spread over [initially: facility]
     #[arg(long, value_enum, value_name = "KIND")]
     failure_domain: Option<Domain>,
-    /// Seconds for which a node may be unreachable or suspended before its replicas are rebuilt on other nodes [at
-    /// first: 900]
+    /// Seconds for which a node may be unreachable or suspended before its replicas are rebuilt on other nodes [initially:
+    /// 900]
     #[arg(long, value_name = "SECONDS")]
     replace_after: Option<u32>,
 }
