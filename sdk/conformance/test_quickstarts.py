@@ -73,19 +73,24 @@ def shell(cluster: Cluster, script: str) -> str:
 
 
 def run_readme(cluster: Cluster) -> str:
-    job, start = blocks("../../README.md", "sh")
-    # The fixture has built and started the cluster.
+    """Compares each command's output with the README's, and returns the last one's."""
+    (start,) = blocks("../../README.md", "sh")
+    # The fixture has built and started the cluster, and stops it.
     start = re.sub(r"^(make build|eunoe dev) .*\n", "", start, flags=re.MULTILINE)
-    job = job.replace("ERASURE -o", '"$(eunoe erasure list | grep -oE "[0-9a-f]{32}")" -o')
     (cluster.root / "data").symlink_to(ROOT / "data")
-    assert len(job.splitlines()) == 5
-    return shell(cluster, start + job)
+    for step in "".join(blocks("../../README.md", "console")).split("$ ")[1:]:
+        command, shown = step.split("\n", 1)
+        if command == "eunoe dev stop":
+            continue
+        fails = "!" if shown.startswith("eunoe: ") else ""
+        printed = shell(cluster, f"{start}{fails} {{ {command}; }} 2>&1")
+        pattern = ".*".join(re.escape(part) for part in shown.strip().split("…"))
+        assert re.search(pattern, printed, re.DOTALL), f"{command} printed:\n{printed}"
+    return printed
 
 
-def test_the_readmes_five_commands_end_with_a_valid_receipt(cluster: Cluster) -> None:
-    printed = run_readme(cluster)
-    assert "It is 40-2291." in printed
-    assert 'the ticket identifies the erased data: "visitor/kiosk-0001"' in printed
+def test_the_readmes_commands_print_what_it_shows_and_end_with_a_valid_receipt(cluster: Cluster) -> None:
+    assert 'the ticket identifies the erased data: "visitor/kiosk-0001"' in run_readme(cluster)
 
 
 def test_the_curl_tutorial_prints_what_it_shows(cluster: Cluster) -> None:
