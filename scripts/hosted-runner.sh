@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs a command on a GitHub runner, in a container of Debian 12 with Rust. It turns the runner's swap off.
-# Usage: scripts/hosted-runner.sh RUST-VERSION COMMAND
+# Usage: scripts/hosted-runner.sh COMMAND
 set -euo pipefail
 cd "$(dirname "$0")/.."
 : "${RUNNER_TEMP:?this script is only for GitHub runners}"
@@ -15,4 +15,4 @@ exec docker run --rm --init --privileged \
     --volume "$RUNNER_TEMP/tmp:/tmp" --volume "$RUNNER_TEMP/var-tmp:/var/tmp" \
     --env GIT_CONFIG_COUNT=1 --env GIT_CONFIG_KEY_0=safe.directory --env GIT_CONFIG_VALUE_0='*' \
     --env CI --env GITHUB_RUN_NUMBER \
-    "rust:$1-bookworm" bash -euo pipefail -c "$2"
+    rust:1.100-bookworm bash -euo pipefail -c "$1"

@@ -22,4 +22,4 @@ jobs:
           # The compatibility checks build earlier releases.
           fetch-depth: 0
           persist-credentials: false
-      - run: scripts/hosted-runner.sh 1.95 .ci/run
+      - run: scripts/hosted-runner.sh .ci/run

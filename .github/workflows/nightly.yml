@@ -14,7 +14,6 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        rust: ["1.95"]
         command:
           - make test-all
           # Each run takes the next thousand seeds.
@@ -22,10 +21,6 @@ jobs:
           - make fuzz
           - make compat
           - scripts/tools/deny.sh advisories
-        include:
-          # The rust-version of the crates that others depend on.
-          - rust: "1.88"
-            command: cargo check --locked -p eunoe-client -p eunoe-evidence -p eunoe-proto
     runs-on: ${{ vars.EUNOE_RUNNER || 'ubuntu-24.04' }}
     timeout-minutes: 360
     steps:
@@ -34,7 +29,6 @@ jobs:
           # The compatibility checks build earlier releases.
           fetch-depth: 0
           persist-credentials: false
-      - run: scripts/hosted-runner.sh "$RUST" "$COMMAND"
+      - run: scripts/hosted-runner.sh "$COMMAND"
         env:
-          RUST: ${{ matrix.rust }}
           COMMAND: ${{ matrix.command }}

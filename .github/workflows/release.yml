@@ -18,7 +18,7 @@ jobs:
     runs-on: ${{ vars.EUNOE_RUNNER || 'ubuntu-24.04' }}
     timeout-minutes: 360
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init
     steps:
       - uses: actions/checkout@v4

@@ -19,6 +19,9 @@ pub mod uploads;
 use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
+// Only the benchmark `peers` uses them, but a dev-dependency cannot be optional.
+#[cfg(feature = "peers")]
+use {async_nats as _, tokio_postgres as _};
 
 /// The load generator shares its cores with the servers under test, so the time that it spends allocating is
 /// taken from them.

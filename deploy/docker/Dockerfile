@@ -1,6 +1,6 @@
 # docker build -f deploy/docker/Dockerfile -t eunoe:0.4.0 .
 # `--target prebuilt` copies the three programs from target/release instead of building them.
-ARG BUILD_IMAGE=rust:1.95-bookworm
+ARG BUILD_IMAGE=rust:1.100-bookworm
 ARG RUNTIME_IMAGE=debian:bookworm-slim
 
 FROM ${BUILD_IMAGE} AS build

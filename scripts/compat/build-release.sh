@@ -12,10 +12,9 @@ programs=("${@:2}")
 # Copies the compiled third-party crates of this checkout. Cargo reuses those that the release has in common.
 # It identifies our own crates by relative path and timestamp, so it would take this checkout's for the release's.
 copy_libraries() {
-    [ -d "$CARGO_TARGET_DIR/debug/deps" ] || return 0
+    [ -d "$CARGO_TARGET_DIR/debug/build" ] || return 0
     mkdir -p "$1"
-    tar -c -C "$CARGO_TARGET_DIR/debug" --format=posix --exclude='eunoe*' --exclude='libeunoe*' \
-        .fingerprint build deps | tar -x -C "$1"
+    tar -c -C "$CARGO_TARGET_DIR/debug" --format=posix --exclude='eunoe*' build | tar -x -C "$1"
 }
 
 if [ ! -x "$release/${programs[-1]}" ]; then

@@ -32,16 +32,10 @@ case "${1:-}" in
 esac
 
 . scripts/env.sh
-# `rustup target add wasm32-unknown-unknown` provides this directory. Otherwise a second compiler goes into
-# the build cache, because the standard library must have the compiler's exact version.
-if [ ! -d "$(rustc --print target-libdir --target "$target")" ]; then
-    . scripts/tools/conda-tool.sh
-    conda_tool rustc 1.96.0 rust "rust-std-$target"
-    export RUSTC="$prefix/bin/rustc"
-fi
+[ -d "$(rustc --print target-libdir --target "$target")" ] || rustup target add "$target"
 
 # Panic messages contain source paths, which must not name the machine that built the module.
-sysroot="$("${RUSTC:-rustc}" --print sysroot)"
+sysroot="$(rustc --print sysroot)"
 flags=("--remap-path-prefix=$PWD=." "--remap-path-prefix=$sysroot=rust")
 for registry in "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*; do
     flags+=("--remap-path-prefix=$registry=crates")

@@ -40,7 +40,8 @@ impl ContentKey {
         let mut ordered = record_keys.to_vec();
         ordered.sort_unstable_by_key(|(key_ref, _)| *key_ref);
         let mut material = [0; KeyRefs::MAX * PART_BYTES];
-        for (part, (key_ref, secret)) in material.chunks_exact_mut(PART_BYTES).zip(&ordered) {
+        let (parts, _) = material.as_chunks_mut::<PART_BYTES>();
+        for (part, (key_ref, secret)) in parts.iter_mut().zip(&ordered) {
             write_part(part, key_ref, secret);
         }
         let key = derive(CONTENT_CONTEXT, &[&material[..ordered.len() * PART_BYTES]]);

@@ -110,9 +110,10 @@ impl Scrub {
 
     /// Returns where a new process continues. After a violation that is the start, so that it finds it again.
     fn position(&self) -> [u8; 8] {
-        Some(self.pass.position())
-            .filter(|_| self.reported.is_empty())
-            .unwrap_or_default()
+        match self.reported.is_empty() {
+            true => self.pass.position(),
+            false => [0; 8],
+        }
     }
 
     fn step(&mut self, shared: &NodeContext, group: &GroupHandle) -> Result<(), Fault> {

@@ -32,7 +32,7 @@ pub(crate) struct Entry {
     pub(crate) created: u32,
     /// Its last message revision.
     pub(crate) revisions: u32,
-    pub(crate) blocks: SmallVec<[Block; 1]>,
+    pub(crate) blocks: SmallVec<Block, 1>,
 }
 
 impl Entry {

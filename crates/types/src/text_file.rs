@@ -87,9 +87,9 @@ pub fn decode(bytes: &[u8]) -> io::Result<String> {
 fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Vec<u8> {
     // Two bytes become at most three, so the buffer is never reallocated.
     let mut text = Vec::with_capacity(bytes.len() / 2 * 3 + 1);
-    let pairs = bytes.chunks_exact(2);
-    let is_cut = !pairs.remainder().is_empty();
-    for decoded in char::decode_utf16(pairs.map(|pair| unit([pair[0], pair[1]]))) {
+    let (pairs, rest) = bytes.as_chunks();
+    let is_cut = !rest.is_empty();
+    for decoded in char::decode_utf16(pairs.iter().copied().map(unit)) {
         match decoded {
             Ok(c) => text.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
             Err(_) => text.push(INVALID),

@@ -1,8 +1,4 @@
 //! Runs simulation seeds and prints the violations found.
-#![expect(
-    clippy::print_stdout,
-    reason = "the program's purpose is to print its findings"
-)]
 
 use std::collections::BTreeSet;
 use std::process::ExitCode;

@@ -127,7 +127,7 @@ fn purge_key(
             return Ok(false);
         }
         row.cursor = None;
-        after = Some(conversation).filter(|_| row.own_done);
+        after = row.own_done.then_some(conversation);
         row.own_done |= conversation == own;
         // The index entry from the key to the conversation marks that ciphertext remains.
         txn.delete(SubjectRow::key(kid, &conversation));

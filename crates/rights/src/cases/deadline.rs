@@ -29,7 +29,7 @@ pub(super) fn end_of_months(start: TimeMs, months: u32, zone: &str) -> Option<Ti
         .date()
         .checked_add(Span::new().try_months(months).ok()?)
         .ok()?;
-    let end = last_day.tomorrow().ok()?.to_zoned(zone).ok()?;
+    let end = last_day.tomorrow().ok()?.to_zoned_datetime(zone).ok()?;
     u64::try_from(end.timestamp().as_millisecond() - 1)
         .ok()
         .map(TimeMs)

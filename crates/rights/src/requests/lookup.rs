@@ -183,7 +183,7 @@ impl RequestService {
         let ids = identifying_ids(&*self.gate.rules(tenant)?);
         self.context.barrier_of_all().await?;
         let first = Kid::try_from(&owner[..]).unwrap_or(Owners::start_of(VirtualShard(0)));
-        let mut next = Some(first).filter(|_| !ids.is_empty());
+        let mut next = (!ids.is_empty()).then_some(first);
         let mut spent = 0;
         while let Some(from) = next {
             if from != first && (spent >= BUDGET || lookup.found.len() >= PEOPLE) {

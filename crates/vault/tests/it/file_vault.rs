@@ -114,10 +114,8 @@ fn nothing_of_a_destroyed_slot_is_left_in_the_file() {
         "a secret is in the file as plaintext"
     );
     // Positive control: the bytes searched for below are present while the slot exists.
-    let pieces: Vec<&[u8]> = before[FIRST_BLOB..FIRST_END]
-        .chunks_exact(4096)
-        .map(|page| &page[..32])
-        .collect();
+    let (pages, _) = before[FIRST_BLOB..FIRST_END].as_chunks::<4096>();
+    let pieces: Vec<&[u8]> = pages.iter().map(|page| &page[..32]).collect();
     assert!(pieces.iter().all(|piece| contains(&before, piece)));
     let record = &before[FIRST_RECORD + 16..FIRST_RECORD + 48];
     assert!(contains(&before, record));

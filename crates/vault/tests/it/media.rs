@@ -184,7 +184,8 @@ fn e20_nothing_of_a_destroyed_slot_is_left_in_an_image_of_the_disk() {
             drop(file);
             // The whole blob is needed to recover the secret, so search the entire image for pieces from all
             // over it.
-            let pieces: Vec<&[u8]> = blob.chunks_exact(8192).map(|piece| &piece[..16]).collect();
+            let (chunks, _) = blob.as_chunks::<8192>();
+            let pieces: Vec<&[u8]> = chunks.iter().map(|piece| &piece[..16]).collect();
             let mut is_prefix = vec![false; 1 << 16];
             for piece in &pieces {
                 is_prefix[usize::from(u16::from_le_bytes([piece[0], piece[1]]))] = true;

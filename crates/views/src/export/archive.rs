@@ -28,7 +28,7 @@ pub struct Buffer {
 
 /// Converts a time to UTC, because the format has no time zone. It covers the years 1980 to 2107.
 fn zip_time(time: Timestamp) -> Option<zip::DateTime> {
-    let time = time.to_zoned(TimeZone::UTC);
+    let time = time.to_zoned_datetime(TimeZone::UTC);
     let converted = zip::DateTime::from_date_and_time(
         time.year().unsigned_abs(),
         time.month().unsigned_abs(),

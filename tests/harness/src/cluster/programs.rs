@@ -49,9 +49,11 @@ pub fn dir() -> PathBuf {
 /// If this test does not run from a build directory.
 pub fn build_dir() -> PathBuf {
     let test = std::env::current_exe().expect("get the path of the test executable");
-    // <profile>/deps/<test>
-    let dir = test.ancestors().nth(2).expect("the test is in a build directory");
-    dir.to_owned()
+    // How deep Cargo puts a test is not stable. Its lock file is next to the programs.
+    test.ancestors()
+        .find(|dir| dir.join(".cargo-lock").is_file())
+        .expect("the test is in a build directory")
+        .to_owned()
 }
 
 fn program(name: &str) -> PathBuf {

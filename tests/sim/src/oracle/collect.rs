@@ -174,8 +174,8 @@ fn positions<'h>(facts: &mut Facts<'h>, found: &mut Vec<Violation>) {
     let rows = facts.sightings.iter().map(|sighting| Observation {
         seq: sighting.row.seq,
         text: sighting.row.content.text(),
-        time: Some(sighting.row.time)
-            .filter(|_| sighting.row.content != Content::Erased || sighting.row.author.is_some()),
+        time: (sighting.row.content != Content::Erased || sighting.row.author.is_some())
+            .then_some(sighting.row.time),
         call: sighting.call,
         at: sighting.seen,
     });

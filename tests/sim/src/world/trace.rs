@@ -43,7 +43,7 @@ impl Trace {
     pub(super) fn note(&mut self, now: Micros, what: fmt::Arguments<'_>) {
         let line = format!("{:>9.3} {what}", now as f64 / 1e3);
         // FNV-1a is enough to distinguish traces.
-        for byte in line.bytes().chain([b'\n']) {
+        for byte in line.bytes().chain(*b"\n") {
             self.digest = (self.digest ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
         }
         if self.keeps_lines && self.lines.len() < LINES_MAX {

@@ -93,7 +93,7 @@ impl World {
 
 /// Returns the page's commands for today, without `eunoe` and the tenant.
 fn commands(hold: &str) -> Vec<String> {
-    let today = Timestamp::now().to_zoned(TimeZone::UTC).date();
+    let today = Timestamp::now().to_zoned_datetime(TimeZone::UTC).date();
     let since = today.yesterday().unwrap().to_string();
     let until = today.tomorrow().unwrap().to_string();
     let adapt = |line: &str| {

@@ -152,18 +152,19 @@ fn plan_text(group: u32, found: &RecoverGroupResponse) -> String {
         ),
         (_, None) => (format!("the replica on node {node}"), unknown.to_owned()),
     };
-    let absent = Some(list(&found.lost_node_ids)).filter(|_| !found.lost_node_ids.is_empty());
-    let absent = absent
-        .map(|ids| format!(" Its nodes that do not respond: {ids}."))
-        .unwrap_or_default();
+    let absent = match found.lost_node_ids.as_slice() {
+        [] => String::new(),
+        ids => format!(" Its nodes that do not respond: {}.", list(ids)),
+    };
     format!("Group {group} has no quorum.{absent}\nsource: {source}\nlost: {loss}\n{EFFECTS}")
 }
 
 fn accept_command(args: &RecoverArgs, found: &RecoverGroupResponse) -> String {
     let ids = Vec::from_iter(found.lost_node_ids.iter().map(u64::to_string)).join(",");
-    let lost = Some(format!(" --lost {ids}"))
-        .filter(|_| !ids.is_empty())
-        .unwrap_or_default();
+    let lost = match ids.is_empty() {
+        true => String::new(),
+        false => format!(" --lost {ids}"),
+    };
     let from = args
         .from
         .iter()

@@ -258,7 +258,7 @@ impl Cluster {
         let addresses = free_addresses(ids.len() * 3)?;
         let mut named = options.sites.iter();
         let mut hosts = options.hosts.iter().copied();
-        let nodes = ids.iter().zip(addresses.chunks_exact(3));
+        let nodes = ids.iter().zip(addresses.as_chunks::<3>().0);
         let nodes = nodes
             .map(|(id, addresses)| {
                 let site = named.next().cloned().unwrap_or_else(|| default_site(*id));

@@ -119,7 +119,7 @@ impl Received {
         let start = || {
             let date = jiff::Timestamp::from_second(self.time.seconds)
                 .ok()?
-                .to_zoned(TimeZone::UTC)
+                .to_zoned_datetime(TimeZone::UTC)
                 .date();
             Some(date.in_tz(zone?).ok()?.timestamp().as_second())
         };

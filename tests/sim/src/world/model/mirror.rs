@@ -214,8 +214,9 @@ impl Calls {
         let Some(&id) = ids.get(random.random_range(0..ids.len().max(1))) else {
             return Ok(());
         };
+        let person = random.random_range(0..PEOPLE);
         let chat = Chat {
-            about: Some(random.random_range(0..PEOPLE)).filter(|_| random.random()),
+            about: random.random::<bool>().then_some(person),
             ..Chat::of(
                 random.random_range(0..PEOPLE),
                 Purpose::ALL[random.random_range(0..3)],

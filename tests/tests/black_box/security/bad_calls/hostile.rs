@@ -70,7 +70,7 @@ struct Target<'a> {
 impl Target<'_> {
     async fn append_continuously(&self, honest: &Client) {
         let mut pace = tokio::time::interval(PACE);
-        for number in 1_000.. {
+        for number in 1_000..u64::MAX {
             pace.tick().await;
             let input = message(&self.world.open, "anna", number);
             honest.append(input).await.unwrap();

@@ -206,7 +206,7 @@ async fn call_all(node: &Node, state: State) -> Vec<String> {
             .iter()
             .any(|it| method.name().starts_with(it));
         let has_changed = !is_read && responses.iter().any(|(_, it)| it.error.is_none());
-        unchanged = Some(person).filter(|_| !has_changed && !Person::needs_more(method));
+        unchanged = (!has_changed && !Person::needs_more(method)).then_some(person);
     }
     failures
 }
