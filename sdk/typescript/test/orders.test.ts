@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { Pool } from "../src/calls/pool.js";
 import { resolveTimeouts } from "../src/calls/settings.js";

@@ -88,7 +88,7 @@ export class Issuer {
       clients,
       jwks: { keys: [this.#key] },
       cookies: { keys: [randomUUID()] },
-      pkce: { methods: ["S256"], required: () => true },
+      pkce: { required: () => true },
       ttl: {
         ...Object.fromEntries(["Grant", "IdToken", "Interaction", "RefreshToken", "Session"].map((it) => [it, LIFETIME_S])),
         AccessToken: () => this.tokenSeconds,
@@ -105,7 +105,6 @@ export class Issuer {
             const account = this.accounts.get("accountId" in token ? token.accountId : "")!;
             Object.assign(jwt.payload, this.product.claims!(account, this.scopes));
             this.issued.push(jwt.payload as { exp: number });
-            return jwt;
           },
         },
       },
