@@ -51,7 +51,7 @@ pub(crate) async fn forward<F: Future<Output = ()>>(
     }
 }
 
-/// A port on loopback whose connections reach another with a delay. Dropping this closes them.
+/// A port whose connections reach another with a delay. Dropping this closes them.
 pub struct DelayedPort {
     port: u16,
     delay: watch::Sender<Duration>,
@@ -59,19 +59,25 @@ pub struct DelayedPort {
 }
 
 impl DelayedPort {
-    /// Starts it without a delay.
+    /// Starts it on loopback, without a delay.
     ///
     /// # Errors
     ///
     /// If no port is free.
     pub async fn start(to: SocketAddr) -> io::Result<Self> {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+        Self::start_at((Ipv4Addr::LOCALHOST, 0).into(), to).await
+    }
+
+    /// Like [`Self::start`], on a given address.
+    pub(crate) async fn start_at(address: SocketAddr, to: SocketAddr) -> io::Result<Self> {
+        let listener = TcpListener::bind(address).await?;
         let port = listener.local_addr()?.port();
         let (delay, current) = watch::channel(Duration::ZERO);
         let mut task = JoinSet::new();
         task.spawn(async move {
             let mut connections = JoinSet::new();
             while let Ok((stream, _)) = listener.accept().await {
+                while connections.try_join_next().is_some() {}
                 connections.spawn(relay(stream, to, current.clone()));
             }
         });

@@ -89,6 +89,11 @@ impl Disk {
         self.send_command(&format!("keep-free {bytes}"));
     }
 
+    /// Reports at most `bytes` as free, but accepts every write.
+    pub fn report_free(&mut self, bytes: u64) {
+        self.send_command(&format!("report-free {bytes}"));
+    }
+
     /// Removes the space limit.
     pub fn make_space(&mut self) {
         self.send_command("leave-free");

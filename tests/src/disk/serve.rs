@@ -46,6 +46,7 @@ fn run_commands(state: &Mutex<State>) -> io::Result<()> {
                 state.model.faults.bytes_max = bytes.map(|free| used + free);
                 state.model.faults.free_max = bytes.filter(|_| command == "keep-free");
             }
+            ("report-free", bytes) => state.model.faults.free_max = bytes,
             ("freeze", None) => state.freeze(),
             ("thaw", None) => state.thaw(),
             _ => return Err(io::Error::new(io::ErrorKind::InvalidInput, line)),

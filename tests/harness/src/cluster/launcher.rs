@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use super::{Setup, links};
+use super::{Setup, distance, links};
 
 /// Writes a script that runs `eunoed` with the configuration from `eunoe dev`, followed by the test's extra
 /// tables.
@@ -17,21 +17,25 @@ pub(super) fn write(dir: &Path, setup: &Setup) -> io::Result<PathBuf> {
         write_tables_of(dir, *node, tables)?;
     }
     let of_node = format!("'{}'/$(basename \"$2\").more", dir.display());
-    let edit = if setup.cuttable { links::EDIT } else { "cat" };
+    let edit = match (setup.cuttable, setup.machines) {
+        (true, _) => links::EDIT,
+        (false, Some(_)) => distance::EDIT,
+        (false, None) => "cat",
+    };
     // A test's own token issuer replaces the development cluster's.
     let issuer = if setup.tables.contains("[identity.oidc]") {
         "sed '/^\\[identity.oidc\\]/,/^$/d'"
     } else {
         "cat"
     };
-    let data = move_data(setup);
-    let within = if setup.machines {
+    let settings = edit_settings(setup);
+    let within = if setup.machines.is_some() {
         "nsenter --net=/run/netns/$(basename \"$2\" .toml) "
     } else {
         ""
     };
     let script = format!(
-        "#!/bin/sh\nset -e\n{edit} \"$2\" | {issuer} | {data} | cat - '{}' > \"$2.limited\"\n\
+        "#!/bin/sh\nset -e\n{edit} \"$2\" | {issuer} | cat - '{}' | {settings} > \"$2.limited\"\n\
          if [ -f {of_node} ]; then cat {of_node} >> \"$2.limited\"; fi\n\
          exec {within}'{}' --config \"$2.limited\"\n",
         limits.display(),
@@ -47,11 +51,19 @@ pub(super) fn write_tables_of(dir: &Path, node: u64, tables: &str) -> io::Result
     fs::write(dir.join(format!("node-{node}.toml.more")), tables)
 }
 
-/// Returns a shell command that rewrites a node's configuration to use the data directory chosen by the test.
-fn move_data(setup: &Setup) -> String {
-    let edits = setup.data.iter().map(|(node, to)| {
+/// Returns a shell command that changes the settings of a node that an appended table cannot.
+fn edit_settings(setup: &Setup) -> String {
+    let mut command = String::from("sed -e ''");
+    if setup.recommended {
+        command += " -e '1i recommended = true'";
+    }
+    for (node, to) in &setup.data {
         let to = to.display();
-        format!(" -e 's|^data_dir = \".*/node-{node}\"|data_dir = \"{to}\"|'")
-    });
-    format!("sed -e ''{}", edits.collect::<String>())
+        command += &format!(" -e 's|^data_dir = \".*/node-{node}\"|data_dir = \"{to}\"|'");
+    }
+    for (node, line) in &setup.limits_of {
+        command +=
+            &format!(" -e \"$(case \"$2\" in */node-{node}.toml) echo '/^\\[limits]/a {line}' ;; esac)\"");
+    }
+    command
 }

@@ -158,16 +158,21 @@ impl Cluster {
     }
 }
 
-async fn serve(dir: PathBuf, node: u64, faults: watch::Sender<LinkFaults>) {
-    let conf = dir.join("conf");
-    let file = conf.join(format!("node-{node}.toml"));
-    // Needs no timeout: the task is aborted when the cluster is dropped.
-    let node_address = loop {
+/// Waits until `eunoe dev` has written a node's configuration, and returns its peer address.
+pub(super) async fn until_configured(dir: &Path, node: u64) -> SocketAddr {
+    let file = dir.join(format!("conf/node-{node}.toml"));
+    // Needs no timeout: no test waits for a proxy.
+    loop {
         if let Some(address) = peer_address(&file) {
-            break address;
+            return address;
         }
         tokio::time::sleep(POLL).await;
-    };
+    }
+}
+
+async fn serve(dir: PathBuf, node: u64, faults: watch::Sender<LinkFaults>) {
+    let conf = dir.join("conf");
+    let node_address = until_configured(&dir, node).await;
     let listener = TcpListener::bind((PROXY_IP, node_address.port())).await;
     let listener = listener.expect("the node's port is free on the proxy address");
     let mut connections = JoinSet::new();

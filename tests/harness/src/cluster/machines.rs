@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use tokio::net::TcpStream;
 
+use super::distance::Distance;
 use super::{Cluster, TURN};
 
 /// Environment variable that is set when a test already runs in its own network namespace.
@@ -63,16 +64,18 @@ pub async fn is_in_own_network(test: &str) -> bool {
 /// The machines of a cluster.
 pub struct Machines {
     last: AtomicU64,
+    distance: Distance,
 }
 
 impl Machines {
     /// Creates a bridge with `count` machines.
-    pub(super) fn new(count: u64) -> Self {
+    pub(super) fn new(count: u64, distance: Distance) -> Self {
         run("ip link add hub type bridge");
         run(&format!("ip address add {HUB} dev hub"));
         run("ip link set hub up");
         let machines = Self {
             last: AtomicU64::new(0),
+            distance,
         };
         (0..count).for_each(|_| drop(machines.add()));
         machines
@@ -91,6 +94,7 @@ impl Machines {
         run(&format!("ip -n {name} address add {address}/24 dev uplink"));
         run(&format!("ip -n {name} link set uplink up"));
         run(&format!("ip -n {name} link set lo up"));
+        self.distance.start_proxy(node);
         address
     }
 
@@ -160,7 +164,7 @@ pub(super) fn address(node: u64) -> String {
 }
 
 /// The name of a node's namespace, which is also the stem of its configuration file.
-fn namespace(node: u64) -> String {
+pub(super) fn namespace(node: u64) -> String {
     format!("node-{node}")
 }
 

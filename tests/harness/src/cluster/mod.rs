@@ -4,6 +4,7 @@
 mod admin;
 mod clients;
 mod commands;
+mod distance;
 mod files;
 pub mod instrumented;
 mod launcher;
@@ -23,6 +24,7 @@ use std::process::{Output, Stdio};
 
 pub use clients::{Clients, connect};
 use commands::{run, run_refused};
+use distance::Distance;
 use links::Links;
 use machines::Machines;
 pub use process::Process;
@@ -84,6 +86,10 @@ impl Cluster {
             None => temp_dir.path().canonicalize().map(|dir| dir.join("cluster")),
         };
         let dir = dir.expect("resolve the cluster's directory");
+        let machines = setup.machines.map(|delay| {
+            let dir = dir.clone();
+            Machines::new(setup.nodes, Distance { delay, dir })
+        });
         let mut environment = setup.environment;
         environment.push(("EUNOE_EUNOED", launcher));
         let mut cluster = Self {
@@ -96,7 +102,7 @@ impl Cluster {
             environment,
             processes: BTreeMap::new(),
             links: None,
-            machines: setup.machines.then(|| Machines::new(setup.nodes)),
+            machines,
             _turn: turn,
         };
         if setup.cuttable {
@@ -113,7 +119,7 @@ impl Cluster {
         }
         arguments.extend(setup.sites.iter().flat_map(|site| ["--site", *site]));
         let hosts: Vec<String> = (1..=setup.nodes).map(machines::address).collect();
-        if setup.machines {
+        if setup.machines.is_some() {
             arguments.extend(hosts.iter().flat_map(|host| ["--host", host.as_str()]));
         }
         arguments.extend(setup.arguments);

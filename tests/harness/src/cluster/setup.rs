@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use super::programs;
 
@@ -15,6 +16,10 @@ pub struct Setup {
     pub policy: &'static str,
     /// Lines of the `[limits]` table of every node's configuration.
     pub limits: &'static str,
+    /// A further line of that table for individual nodes.
+    pub limits_of: BTreeMap<u64, &'static str>,
+    /// Whether the nodes have the recommended settings, which need scheduled backups.
+    pub recommended: bool,
     /// Extra tables for every node's configuration.
     pub tables: String,
     /// Extra configuration tables for individual nodes.
@@ -31,8 +36,8 @@ pub struct Setup {
     pub environment: Vec<(&'static str, PathBuf)>,
     /// Whether the links between the nodes can be cut: see [`super::Cluster::cut_off`].
     pub cuttable: bool,
-    /// Whether each node has a machine of its own: see [`super::machines`].
-    pub machines: bool,
+    /// Gives each node a [machine](super::machines) of its own, with this delay in each direction between nodes.
+    pub machines: Option<Duration>,
     /// Custom data directories, by node.
     pub data: BTreeMap<u64, PathBuf>,
     /// A directory for `eunoe dev` that is kept afterwards. If it already holds a cluster, that one starts.
@@ -58,6 +63,8 @@ impl Setup {
             sites: &[],
             policy: "EU27",
             limits: "",
+            limits_of: BTreeMap::new(),
+            recommended: false,
             tables: String::new(),
             tables_of: BTreeMap::new(),
             arguments: &[],
@@ -66,7 +73,7 @@ impl Setup {
             eunoed,
             environment: Vec::new(),
             cuttable: false,
-            machines: false,
+            machines: None,
             data: BTreeMap::new(),
             kept_dir: None,
             exclusive: true,

@@ -277,7 +277,7 @@ impl Soak {
 
     /// Runs an operator command until it succeeds. An operation in progress may cause it to be refused
     /// temporarily.
-    async fn operate(&self, arguments: &[&str]) {
+    pub(super) async fn operate(&self, arguments: &[&str]) {
         let command = [&["cluster"][..], arguments, &["--role", "operator"]].concat();
         until_done(&command.join(" "), async || {
             let output = self.cluster.eunoe(&command).output().await.unwrap();

@@ -1,5 +1,5 @@
-//! The soak test: nodes in their own network namespaces, a load, erasures, customers who use their rights,
-//! scheduled backups, and one fault after another. After every round, each acknowledged message must be on every
+//! The soak test: nodes with the recommended settings in different cities, a load, erasures, customers who use
+//! their rights, and one fault after another. After every round, each acknowledged message must be on every
 //! node, once and at its position, and nothing that is erased, withdrawn or restricted may be readable or found.
 //! After the last round the same is checked again, and the newest scheduled backup must have everything.
 
@@ -10,6 +10,7 @@ mod logs;
 mod plan;
 mod plot;
 mod report;
+mod reserve;
 mod sampler;
 mod table;
 
@@ -24,6 +25,7 @@ use futures::future::join_all;
 use tempfile::TempDir;
 
 use super::kill_loop::{ErasureLoad, assert_files_intact};
+use crate::common::tenant::Tenant;
 use crate::erasure::{SHORT_LEASE, TENANT, read_conversation};
 use crate::load::{Anomalies, Load, Progress, StoredMessages};
 use crate::replicas::set_replicas;
@@ -31,15 +33,21 @@ use customers::{Customer, CustomerLoad};
 use report::Report;
 
 /// The node that is never killed, so that its resource leaks become visible. All other faults apply to it
-/// too.
+/// too, and its disk reaches the reserve.
 const LONG_RUNNING: u64 = 1;
 /// The node whose disk can be filled. It is never removed.
 const DISK: u64 = 3;
 /// Each data group is on three of them.
 const NODES: u64 = 5;
-/// A small log is purged past the position of a node that is down. A reserve would keep writes from filling a disk.
+/// A small log is purged past the position of a node that is down.
 /// The limit on memory assumes this block cache, which would otherwise depend on the machine.
-const LIMITS: &str = "snapshot_log_bytes = 1048576\ndisk_reserve_bytes = 0\nblock_cache_bytes = 268435456";
+const LIMITS: &str = "snapshot_log_bytes = 1048576\nblock_cache_bytes = 268435456";
+/// For the node [`DISK`]: a reserve would keep writes from filling its disk.
+const NO_RESERVE: &str = "disk_reserve_bytes = 0";
+/// Each way, as between two European cities.
+const LINK_DELAY: Duration = Duration::from_millis(10);
+/// The brake counts the erasures, but must hold none, because the test waits for destroyed keys.
+const ERASURES_PER_HOUR: &str = "1000000";
 /// Short, so that most faults hit a backup.
 const BACKUP_INTERVAL_S: u64 = 10;
 /// Number of acknowledged messages that count as evidence of recovery.
@@ -87,32 +95,37 @@ struct Soak {
     // Declared before the cluster, so that it is printed before the cluster is dropped.
     report: Report,
     cluster: Cluster,
-    // Declared after the cluster, so that it is unmounted after all nodes have stopped.
+    // Declared after the cluster, so that they are unmounted after all nodes have stopped.
     disk: Disk,
+    long_running_disk: Disk,
     _backups: TempDir,
 }
 
 impl Soak {
     async fn start(time: Duration) -> Self {
         let disk = Disk::mount();
+        let long_running_disk = Disk::mount();
         let backups = tempfile::tempdir().unwrap();
         let destination = backups.path().join("sets");
         let cluster = Cluster::start_with(Setup {
             nodes: NODES,
             limits: LIMITS,
+            limits_of: BTreeMap::from([(DISK, NO_RESERVE)]),
+            recommended: true,
             arguments: SHORT_LEASE,
             tables: format!(
                 "[backup]\nsite = \"fr/par/par9\"\ndirectory = \"{}\"\ninterval_s = {BACKUP_INTERVAL_S}\n",
                 destination.display()
             ),
-            machines: true,
-            data: BTreeMap::from([(DISK, disk.path())]),
+            machines: Some(LINK_DELAY),
+            data: BTreeMap::from([(DISK, disk.path()), (LONG_RUNNING, long_running_disk.path())]),
             ..Setup::default()
         })
         .await;
         set_replicas(&cluster, "3").await;
         customers::apply_policy(&cluster).await;
-        Self {
+        Tenant::with_policy(&cluster, TENANT).await;
+        let soak = Self {
             time,
             until: Instant::now() + time,
             stored: Vec::new(),
@@ -122,8 +135,12 @@ impl Soak {
             report: Report::start(&cluster),
             cluster,
             disk,
+            long_running_disk,
             _backups: backups,
-        }
+        };
+        soak.operate(&["set-erasure-brake", "--per-hour", ERASURES_PER_HOUR])
+            .await;
+        soak
     }
 
     fn is_over(&self) -> bool {
@@ -153,8 +170,9 @@ impl Soak {
         }
         let pace = &mut self.report.findings.pace;
         pace.note(progress.acks() - before, limited_since.elapsed());
-        let (erased, mut anomalies) = erasing.end().await;
+        let (mut erased, mut anomalies) = erasing.end().await;
         let mut customers = serving.end().await;
+        erased.push(self.erase_at_the_reserve(&client).await);
         anomalies.merge(self.check_hidden(&erased, &customers).await);
         customers::release_holds(&self.cluster, &mut customers).await;
         let (stored, load_anomalies) = load.end_and_compare(&self.cluster).await;
