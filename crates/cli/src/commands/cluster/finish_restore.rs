@@ -10,10 +10,10 @@ use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::files;
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::output::{self, Output, list};
-use eunoe_client::Cluster;
 use eunoe_client::cluster_types::{
     AddNodeRequest, GetStatusResponse, GroupPhase, NodeState, SetReplicasRequest,
 };
+use eunoe_client::{ClientError, Cluster};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
@@ -23,6 +23,8 @@ use crate::commands::setup::restore::Plan;
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long a step waits for a node that has just been started.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
+/// A cluster has at most 64 data groups, and they never merge.
+const SPLITS_MAX: usize = 63;
 
 /// `eunoe cluster finish-restore`
 #[derive(Args)]
@@ -79,10 +81,25 @@ async fn finish(global: &Global, args: &FinishArgs, plan: &Plan) -> Result<(), F
     steps.promote(args.replicas).await?;
     steps.load(args.replicas).await?;
     steps.note("backing up");
-    for warning in steps.cluster.create_backup(|_| ()).await?.warnings {
+    let backup = despite_splits(async || steps.cluster.create_backup(|_| ()).await).await?;
+    for warning in backup.warnings {
         output::warn(global.output, &warning);
     }
     Ok(())
+}
+
+/// Repeats a backup that a split has interrupted. With more nodes than replicas, the restore itself makes the
+/// balancer split groups.
+async fn despite_splits<T>(
+    mut back_up: impl AsyncFnMut() -> Result<T, ClientError>,
+) -> Result<T, ClientError> {
+    for _ in 0..SPLITS_MAX {
+        match back_up().await {
+            Err(error) if error.reason == "GROUP_SPLIT" => {}
+            result => return result,
+        }
+    }
+    back_up().await
 }
 
 impl Steps<'_> {
@@ -211,5 +228,39 @@ impl Steps<'_> {
             ))
         })
         .await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the reason of the final failure, and the number of attempts.
+    async fn back_up(failures: &[&'static str]) -> (Option<String>, usize) {
+        let mut attempts = 0;
+        let result = despite_splits(async || {
+            attempts += 1;
+            let Some(reason) = failures.get(attempts - 1) else {
+                return Ok(());
+            };
+            let mut error = ClientError::from(tonic::Status::unavailable("try again"));
+            error.reason = (*reason).into();
+            Err(error)
+        })
+        .await;
+        (result.err().map(|error| error.reason.into_owned()), attempts)
+    }
+
+    #[tokio::test]
+    async fn only_a_split_repeats_the_backup_and_not_for_ever() {
+        assert_eq!(back_up(&["GROUP_SPLIT"; 2]).await, (None, 3));
+        assert_eq!(
+            back_up(&["GROUP_SPLIT", "PLACEMENT"]).await,
+            (Some("PLACEMENT".into()), 2)
+        );
+        assert_eq!(
+            back_up(&["GROUP_SPLIT"; 100]).await,
+            (Some("GROUP_SPLIT".into()), 64)
+        );
     }
 }
