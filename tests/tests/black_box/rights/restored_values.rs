@@ -79,7 +79,11 @@ async fn restoring_older_data_brings_back_no_value_that_was_removed_or_overwritt
         assert_eq!(shop.run("policy confirm-restore").await["removed_values"], 5);
         let dump = Dump::of_person(&shop, "").await;
         let is_lost = |it: Value| it.duties().restore == Duty::By(Restore::Journal) || it == Value::Hold;
-        assert_eq!(all(|it| !dump.has(it)), all(is_lost));
+        let is_never_exported = |it: Value| matches!(it.duties().export, Duty::No(_));
+        assert_eq!(
+            all(|it| !dump.has(it)),
+            all(|it| is_lost(it) || is_never_exported(it))
+        );
         assert!(
             dump.contains("tea")
                 && shop
