@@ -19,6 +19,15 @@ use crate::{CallKind, Channel, Node, PeerTransport, RaftConfig, ServeError, Stat
 /// Whether a third node confirms that a sender is a voter.
 type Confirmation = Shared<BoxFuture<'static, bool>>;
 
+/// What a question is about. A stale message has its own, so that it cannot hide the warning about another.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Claim {
+    sender: NodeId,
+    /// Whether this node has seen a later term. A removed leader's last messages can arrive after the election of
+    /// its successor, so they are no reason for suspicion.
+    is_stale: bool,
+}
+
 /// Checks the senders of one group's messages.
 pub(crate) struct Senders {
     group: GroupId,
@@ -30,8 +39,8 @@ pub(crate) struct Senders {
     trusted_voters: Vec<NodeId>,
     /// How long the result of a question is reused, which also limits the rate of questions.
     interval: Duration,
-    /// The latest question about each sender, and when it was asked. Only admitted nodes can send.
-    questions: Mutex<BTreeMap<NodeId, (Instant, Confirmation)>>,
+    /// The latest question about each claim, and when it was asked. Only admitted nodes can send.
+    questions: Mutex<BTreeMap<Claim, (Instant, Confirmation)>>,
 }
 
 /// The memberships that this node knows. They differ while a change is not committed.
@@ -116,9 +125,11 @@ impl Senders {
     /// Whether this node has already accepted the leader with this vote. That leader may finish its term,
     /// because it must commit its own removal and then name a successor.
     fn follows(&self, vote: Vote) -> bool {
-        let metrics = self.raft.server_metrics();
-        let own = metrics.borrow_watched().vote;
-        vote.is_committed() && vote == own
+        vote.is_committed() && vote == self.own_vote()
+    }
+
+    fn own_vote(&self) -> Vote {
+        self.raft.server_metrics().borrow_watched().vote
     }
 
     /// Reads the memberships from openraft's core, because its metrics are empty just after a start.
@@ -135,16 +146,19 @@ impl Senders {
     fn confirmation(&self, vote: Vote, others: BTreeSet<NodeId>, known: &Memberships) -> Confirmation {
         let mut questions = self.questions.lock().unwrap_or_else(PoisonError::into_inner);
         questions.retain(|_, (asked, _)| asked.elapsed() < self.interval);
-        let sender = NodeId(vote.leader_id.node_id);
+        let claim = Claim {
+            sender: NodeId(vote.leader_id.node_id),
+            is_stale: vote.leader_id.term < self.own_vote().leader_id.term,
+        };
         let question = questions
-            .entry(sender)
-            .or_insert_with(|| (Instant::now(), self.ask(vote, others, known)));
+            .entry(claim)
+            .or_insert_with(|| (Instant::now(), self.ask(vote, claim, others, known)));
         question.1.clone()
     }
 
     /// Asks `others` whether the sender of `vote` is a voter. An answer counts only if its membership is
     /// newer than the one committed here, so that a lagging node cannot confirm a removed one.
-    fn ask(&self, vote: Vote, others: BTreeSet<NodeId>, known: &Memberships) -> Confirmation {
+    fn ask(&self, vote: Vote, claim: Claim, others: BTreeSet<NodeId>, known: &Memberships) -> Confirmation {
         let group = self.group;
         let limit = self.interval / 2;
         let committed = *known.committed.log_id();
@@ -172,6 +186,9 @@ impl Senders {
                 if is_confirmed {
                     return true;
                 }
+            }
+            if claim.is_stale {
+                return false;
             }
             tracing::warn!(
                 %group,

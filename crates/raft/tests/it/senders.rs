@@ -1,10 +1,15 @@
 //! Which nodes may campaign and lead.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use bytes::Bytes;
 use eunoe_raft::{CallKind, Removal, ServeError};
 use eunoe_types::{Encoder, NodeId};
 use futures::channel::mpsc;
 use futures::stream::{self, StreamExt as _};
+use tracing::instrument::WithSubscriber as _;
+use tracing::{Event, Level, Metadata, Subscriber, span};
 
 use crate::support::{GROUP, MemCluster as Cluster, TIMEOUT, config, eventually, peer, within};
 
@@ -219,5 +224,51 @@ async fn an_empty_node_asks_its_configured_members_about_other_senders() {
     let group = cluster.group(leader);
     group.add_learner(NodeId(NEW), peer(NEW)).await.unwrap();
     assert_unharmed(&cluster, &[1, 2, 3, NEW]).await;
+    cluster.shutdown().await;
+}
+
+/// Counts the warnings that are logged.
+#[derive(Clone, Default)]
+struct Warnings(Arc<AtomicU64>);
+
+impl Subscriber for Warnings {
+    fn enabled(&self, metadata: &Metadata<'_>) -> bool {
+        metadata.is_event() && *metadata.level() == Level::WARN
+    }
+
+    fn event(&self, _: &Event<'_>) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+    }
+
+    fn new_span(&self, _: &span::Attributes<'_>) -> span::Id {
+        span::Id::from_u64(1)
+    }
+
+    fn record(&self, _: &span::Id, _: &span::Record<'_>) {}
+
+    fn record_follows_from(&self, _: &span::Id, _: &span::Id) {}
+
+    fn enter(&self, _: &span::Id) {}
+
+    fn exit(&self, _: &span::Id) {}
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removed_leaders_late_message_is_refused_without_a_warning() {
+    let cluster = Cluster::start(3, config()).await;
+    let [removed, first, second] = roles(&cluster).await;
+    let old_term = cluster.group(removed).leadership().term;
+    cluster.group(removed).remove(removal(removed)).await.unwrap();
+    cluster.leader_among(&[first, second]).await;
+    assert_eq!(cluster.read(first).await, [1]);
+
+    let raft = &cluster.member(first).raft;
+    for (term, expected) in [(old_term, 0), (TERM, 1)] {
+        let warnings = Warnings::default();
+        let call = raft.handle_call(NodeId(removed), GROUP, CallKind::Heartbeat, append(term, removed));
+        let answer = call.with_subscriber(warnings.clone()).await;
+        assert!(matches!(answer, Err(ServeError::NotVoter)), "{answer:?}");
+        assert_eq!(warnings.0.load(Ordering::Relaxed), expected, "term {term}");
+    }
     cluster.shutdown().await;
 }
