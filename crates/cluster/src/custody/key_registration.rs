@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use eunoe_core::Capability;
-use eunoe_core::control::{self, Command, Reply};
+use eunoe_core::control::{self, Command, NodeKeys, Reply};
 use eunoe_evidence::Statement;
 use eunoe_types::{Fault, GroupId, NodeId};
 use tokio::time::sleep;
@@ -41,26 +41,60 @@ impl TransferSigner for NodeContext {
         let Ok(Ok((is_required, registered))) = registered else {
             return false;
         };
-        let is_signed = match (registered, <&[u8; 64]>::try_from(signature)) {
-            _ if !is_required => true,
-            (Some(registered), Ok(signature)) => {
-                let message = signed_bytes(self.config.node_id, keys);
-                let message = (&self.config.realm.0, &message[..]);
-                Statement::HandOver
-                    .verify(message, &registered.attest, signature)
-                    .is_ok()
-            }
-            (None, _) | (_, Err(_)) => false,
+        if !is_required {
+            return true;
+        }
+        let transfer = Transfer {
+            realm: &self.config.realm.0,
+            signed: &signed_bytes(self.config.node_id, keys),
+            signature,
         };
-        if !is_signed {
-            tracing::error!(
+        let verdict = transfer.verify(registered.as_ref());
+        match verdict {
+            Verdict::Valid => {}
+            Verdict::UnknownKey => tracing::info!(
+                node = %taker,
+                "sending no root material to a node until its signing key is in this node's log"
+            ),
+            Verdict::Invalid => tracing::error!(
                 node = %taker,
                 "refusing to send root material to a node that did not sign the transfer with its key \
                  registered in the log; its certificate and private key may be compromised, or it was \
                  restored without its signing keys"
-            );
+            ),
         }
-        is_signed
+        verdict == Verdict::Valid
+    }
+}
+
+/// A node's signed request for root material.
+struct Transfer<'a> {
+    realm: &'a [u8; 16],
+    signed: &'a [u8],
+    signature: &'a [u8],
+}
+
+/// The result of checking a [`Transfer`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Verdict {
+    Valid,
+    /// No reason for suspicion: a new node asks as soon as a majority has its keys, and this node may lag behind.
+    UnknownKey,
+    Invalid,
+}
+
+impl Transfer<'_> {
+    fn verify(&self, registered: Option<&NodeKeys>) -> Verdict {
+        let Some(registered) = registered else {
+            return Verdict::UnknownKey;
+        };
+        let Ok(signature) = self.signature.try_into() else {
+            return Verdict::Invalid;
+        };
+        match Statement::HandOver.verify((self.realm, self.signed), &registered.attest, signature) {
+            Ok(()) => Verdict::Valid,
+            Err(_) => Verdict::Invalid,
+        }
     }
 }
 
@@ -99,4 +133,45 @@ pub async fn ensure_registered(shared: &Arc<NodeContext>) -> Result<KeyRegistrat
         true => KeyRegistration::Own,
         false => KeyRegistration::NotYet,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use eunoe_evidence::Attester;
+
+    use super::*;
+
+    const REALM: [u8; 16] = [7; 16];
+    const SIGNED: &[u8] = b"public keys";
+
+    fn keys_of(attester: &Attester) -> NodeKeys {
+        NodeKeys {
+            node: NodeId(4),
+            leaf: 0,
+            attest: attester.public_key(),
+            cosign: [0; 32],
+        }
+    }
+
+    #[test]
+    fn only_a_registered_key_can_show_a_transfer_to_be_forged() {
+        let signer = Attester::from_seed(&[1; 32]);
+        let own = keys_of(&signer);
+        let foreign = keys_of(&Attester::from_seed(&[2; 32]));
+        let signature = signer.sign(Statement::HandOver, &REALM, SIGNED);
+        let transfer = Transfer {
+            realm: &REALM,
+            signed: SIGNED,
+            signature: &signature,
+        };
+        assert_eq!(transfer.verify(Some(&own)), Verdict::Valid);
+        assert_eq!(transfer.verify(Some(&foreign)), Verdict::Invalid);
+        assert_eq!(transfer.verify(None), Verdict::UnknownKey);
+
+        let unsigned = Transfer {
+            signature: &[],
+            ..transfer
+        };
+        assert_eq!(unsigned.verify(Some(&own)), Verdict::Invalid);
+    }
 }

@@ -21,7 +21,7 @@ pub trait TransferSigner: Send + Sync {
     fn sign_keys(&self, sender: NodeId, keys: &[u8]) -> [u8; 64];
 
     /// Whether `recipient` signed the keys for this node. Also true while the cluster does not require
-    /// signatures. It logs a signature that it finds missing or invalid.
+    /// signatures. It logs why it refuses one.
     fn are_signed(&self, recipient: NodeId, keys: &[u8], signature: &[u8]) -> bool;
 }
 

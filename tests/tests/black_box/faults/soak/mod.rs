@@ -251,8 +251,9 @@ impl Soak {
         self.report.findings.restored = restored;
         assert_files_intact(&self.cluster).await;
         for node in nodes {
-            let has_false_alarm = self.cluster.log(node).contains("may be compromised");
-            assert!(!has_false_alarm, "node {node} suspects an honest peer");
+            let log = self.cluster.log(node);
+            let false_alarm = log.lines().find(|line| line.contains("may be compromised"));
+            assert_eq!(false_alarm, None, "node {node} suspects an honest peer");
         }
 
         let findings = &mut self.report.findings;
