@@ -28,7 +28,7 @@ pub use leadership::GroupFailure;
 pub(crate) use leadership::watch_leadership;
 pub use quorum_check::Removal;
 pub(crate) use read_index::current_vote;
-pub(crate) use senders::Senders;
+pub(crate) use senders::{Role, Senders};
 pub use status::{GroupStatus, Leadership, Members, Replication};
 pub(crate) use successor::follow_successors;
 pub use sync_time::sync_time;

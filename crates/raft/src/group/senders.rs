@@ -23,9 +23,17 @@ type Confirmation = Shared<BoxFuture<'static, bool>>;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Claim {
     sender: NodeId,
-    /// Whether this node has seen a later term. A removed leader's last messages can arrive after the election of
-    /// its successor, so they are no reason for suspicion.
+    /// Whether the message is too old to win or keep the leadership, and so is no reason for suspicion. A removed
+    /// leader's last messages can arrive after its successor's election, and a node that was away during its removal
+    /// campaigns when it returns.
     is_stale: bool,
+}
+
+/// What a sender wants.
+#[derive(Clone, Copy)]
+pub(crate) enum Role {
+    Leader,
+    Candidate { last_log_id: Option<LogId> },
 }
 
 /// Checks the senders of one group's messages.
@@ -82,7 +90,7 @@ impl Senders {
     }
 
     /// Checks that the node that `vote` names may campaign or lead with it.
-    pub(crate) async fn check(&self, vote: Vote) -> Result<(), ServeError> {
+    pub(crate) async fn check(&self, vote: Vote, role: Role) -> Result<(), ServeError> {
         let sender = NodeId(vote.leader_id.node_id);
         if self.excludes(sender) {
             return Err(ServeError::NotVoter);
@@ -103,7 +111,15 @@ impl Senders {
         let mut others: BTreeSet<NodeId> = known.effective.voter_ids().map(NodeId).collect();
         others.extend(configured.iter().chain(&self.trusted_voters).copied());
         others.remove(&self.node);
-        match self.confirmation(vote, others, &known).await {
+        let has_old_log = match role {
+            Role::Leader => false,
+            Role::Candidate { last_log_id } => last_log_id < *known.committed.log_id(),
+        };
+        let claim = Claim {
+            sender,
+            is_stale: has_old_log || vote.leader_id.term < self.own_vote().leader_id.term,
+        };
+        match self.confirmation(vote, claim, others, &known).await {
             true => Ok(()),
             false => Err(ServeError::NotVoter),
         }
@@ -143,13 +159,15 @@ impl Senders {
 
     /// Returns the current question about the sender of `vote`, or starts one. A question outlives the
     /// message that caused it, because a heartbeat may time out before the answer arrives.
-    fn confirmation(&self, vote: Vote, others: BTreeSet<NodeId>, known: &Memberships) -> Confirmation {
+    fn confirmation(
+        &self,
+        vote: Vote,
+        claim: Claim,
+        others: BTreeSet<NodeId>,
+        known: &Memberships,
+    ) -> Confirmation {
         let mut questions = self.questions.lock().unwrap_or_else(PoisonError::into_inner);
         questions.retain(|_, (asked, _)| asked.elapsed() < self.interval);
-        let claim = Claim {
-            sender: NodeId(vote.leader_id.node_id),
-            is_stale: vote.leader_id.term < self.own_vote().leader_id.term,
-        };
         let question = questions
             .entry(claim)
             .or_insert_with(|| (Instant::now(), self.ask(vote, claim, others, known)));

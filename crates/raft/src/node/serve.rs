@@ -16,7 +16,7 @@ use crate::codec::{
     encode_append_result, encode_log_id, encode_snapshot_result, encode_transfer_result,
     encode_vote_response, name_transferring_leader,
 };
-use crate::group::{LeaderContact, RoundError, Senders, current_vote};
+use crate::group::{LeaderContact, Role, RoundError, Senders, current_vote};
 use crate::network::ALL_GROUPS;
 use crate::state::receive;
 use crate::types::{TypeConfig, Vote};
@@ -61,10 +61,10 @@ impl MessageOrigin {
         Err(ServeError::Impersonation)
     }
 
-    /// Checks that `vote` is the sender's, and that the sender may campaign or lead.
+    /// Checks that `vote` is the sender's, and that the sender may lead.
     async fn check(&self, vote: Vote) -> Result<(), ServeError> {
         self.check_name(&vote)?;
-        self.senders.check(vote).await
+        self.senders.check(vote, Role::Leader).await
     }
 
     /// Decodes and checks a request for a vote.
@@ -74,7 +74,11 @@ impl MessageOrigin {
         handle: &GroupHandle,
     ) -> Result<VoteRequest<TypeConfig>, ServeError> {
         let mut request = decode_vote_request(body)?;
-        self.check(request.vote).await?;
+        self.check_name(&request.vote)?;
+        let last_log_id = request.last_log_id;
+        self.senders
+            .check(request.vote, Role::Candidate { last_log_id })
+            .await?;
         let own = current_vote(&handle.inner.raft)
             .await
             .ok_or(ServeError::Stopped)?;

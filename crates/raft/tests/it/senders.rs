@@ -272,3 +272,24 @@ async fn a_removed_leaders_late_message_is_refused_without_a_warning() {
     }
     cluster.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_candidate_that_missed_its_removal_is_refused_without_a_warning() {
+    let mut cluster = Cluster::start(3, config()).await;
+    let [leader, removed, _] = roles(&cluster).await;
+    cluster.crash(removed).await;
+    cluster.group(leader).remove(removal(removed)).await.unwrap();
+    assert_eq!(cluster.read(leader).await, [1]);
+
+    let raft = &cluster.member(leader).raft;
+    // The candidate's log ends in term 1 at index 1, before the removal, or in term 100, after it.
+    for (last_term, expected) in [(1, 0), (100, 1)] {
+        let warnings = Warnings::default();
+        let candidate = message(TERM, removed, &[0, 1, last_term, 1, 1, 0]);
+        let call = raft.handle_call(NodeId(removed), GROUP, CallKind::PreVote, candidate);
+        let answer = call.with_subscriber(warnings.clone()).await;
+        assert!(matches!(answer, Err(ServeError::NotVoter)), "{answer:?}");
+        assert_eq!(warnings.0.load(Ordering::Relaxed), expected, "term {last_term}");
+    }
+    cluster.shutdown().await;
+}
