@@ -7,7 +7,7 @@ use std::time::Duration;
 use eunoe_core::control::{self, ExportRow};
 use tokio::time::{Instant, timeout};
 
-use super::{Backups, api_error};
+use super::{BARRIER_TIMEOUT, Backups, api_error};
 use crate::api_error::{ApiError, ApiResult};
 use crate::context::NodeContext;
 use crate::node_error::NodeError;
@@ -37,7 +37,7 @@ pub async fn look_for_exports(shared: Arc<NodeContext>, backups: Arc<Backups>) -
         {
             last = Some((export, Instant::now()));
             // After a failed request, it is unknown what the destination has.
-            let found = backups
+            let mut found = backups
                 .find(export)
                 .await
                 .inspect_err(|error| _ = backups.note_failure(error))
@@ -46,7 +46,13 @@ pub async fn look_for_exports(shared: Arc<NodeContext>, backups: Arc<Backups>) -
                 Some(_) => backups.inventory().await.ok(),
                 None => None,
             });
-            // An export that was superseded in the meantime may have been pruned.
+            // A superseded export may have been pruned, and a node that is cut off or removed hears of no newer one.
+            if found == Some(false) && backups.control().read_barrier(BARRIER_TIMEOUT).await.is_err() {
+                tracing::info!(
+                    "without a quorum, this node cannot tell which export of the key trees is the last"
+                );
+                found = None;
+            }
             if found != Some(false) || backups.control().with_view(control::last_export)?? == recorded {
                 publish(&shared, export, found);
             }

@@ -69,3 +69,36 @@ async fn nodes_compare_what_their_destinations_contain_and_not_their_names() {
     );
     back_up(&world, 3, &[1, 2]).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn a_node_that_is_cut_off_does_not_report_a_pruned_export_as_missing() {
+    let temp_dir = tempfile::tempdir().unwrap();
+    let cluster = Cluster::start_with(Setup {
+        arguments: URGENT_REKEYS_ONLY,
+        tables: to_directory(&temp_dir.path().join("sets")),
+        cuttable: true,
+        ..Setup::default()
+    })
+    .await;
+    let world = World { cluster, temp_dir };
+    until_shared_among(&world.cluster, &[1, 2, 3]).await;
+    back_up(&world, 1, &[]).await;
+
+    world.cluster.cut_off(3);
+    let operator = world.cluster.operator_of(1).await;
+    until_true("the others make a newer backup", async || {
+        operator.cluster().create_backup(|_| {}).await.is_ok()
+    })
+    .await;
+    world
+        .operate(&["backups", "prune", "--keep", "1", "--node", "1"])
+        .await;
+
+    until_true("the node has looked for its export again", async || {
+        let log = world.cluster.log(3);
+        assert!(!log.contains("lacks the last export"), "{log}");
+        log.contains("cannot tell which export of the key trees is the last")
+    })
+    .await;
+}
