@@ -39,6 +39,8 @@ async fn proposals_to_followers_and_oversized_ones_are_rejected() {
     let cluster = Cluster::start(3, config()).await;
     let leader = cluster.leader().await;
     let other = 1 + leader % 3;
+    // A heartbeat names the leader, but only the first entry has its address.
+    assert!(cluster.read(other).await.is_empty());
     assert_eq!(
         cluster.group(other).propose(command(1, 0)).await,
         Err(ProposeError::NotLeader {
