@@ -8,7 +8,7 @@ use eunoe_chat::records::{Opened, retry_conflicts, unchanged};
 use eunoe_chat::storage::journal::Journal;
 use eunoe_chat::storage::reach::{self, Reach, Waiting};
 use eunoe_chat::wire::stored_time;
-use eunoe_cluster::api_error::ApiResult;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{self, ErasureRow, ErasureState};
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_core::{Capability, StateView};
@@ -247,7 +247,14 @@ impl RightsService {
     /// Completes the reinstatement of keys for the caller who cancelled their erasure.
     pub(crate) async fn finish_reinstatement(&self, tenant: Kid, kids: &[Kid]) -> ApiResult<()> {
         for kid in kids {
-            Box::pin(self.job_after_reinstatement(tenant, *kid)).await?;
+            match Box::pin(self.job_after_reinstatement(tenant, *kid)).await {
+                // A new erasure has overtaken the work. What it has fenced stays in the job until it is cancelled too.
+                Err(error) if error.reason == ApiError::erased().reason => {
+                    self.context.keys.barrier().await?;
+                    Box::pin(self.job_after_reinstatement(tenant, *kid)).await?
+                }
+                job => job?,
+            };
         }
         Ok(())
     }

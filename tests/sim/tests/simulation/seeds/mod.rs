@@ -108,6 +108,10 @@ const REGRESSIONS_WIDE: &[(u64, &str)] = &[
         8_106,
         "the oracle did not know that an erasure may be cancelled before its call returns",
     ),
+    (
+        631,
+        "a cancellation that a new erasure overtook was reported as refused, although it had taken effect",
+    ),
 ];
 
 /// The seeds of `make test`.
