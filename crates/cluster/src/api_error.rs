@@ -127,6 +127,16 @@ impl ApiError {
     /// Adapts an error that occurred after the call took effect, so that it does not report the call as
     /// having had no effect.
     pub fn after_the_effect(self) -> Self {
+        let mut error = self.unknown_if_transient();
+        if error.outcome == Outcome::NoEffect {
+            error.outcome = Outcome::Partial;
+        }
+        error
+    }
+
+    /// Adapts an error of fetching the result of a request that may be stored, for example by an earlier attempt. A
+    /// refusal is then the call's answer, but a transient error must not suggest that nothing is stored.
+    pub fn unknown_if_transient(self) -> Self {
         let is_transient = matches!(self.code, ErrorCode::Unavailable | ErrorCode::ResourceExhausted);
         if is_transient && self.fault.is_none() {
             return Self::unknown(
@@ -273,5 +283,28 @@ impl From<SubmitError> for ApiError {
                 )
             },
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_error_after_the_effect_says_that_nothing_changed() {
+        let refusal = ApiError::erased().after_the_effect();
+        assert_eq!((refusal.reason, refusal.outcome), ("ERASED", Outcome::Partial));
+        let transient = ApiError::from(KeyringError::Sealed).after_the_effect();
+        assert_eq!(transient.outcome, Outcome::Unknown);
+    }
+
+    #[test]
+    fn a_refused_repeat_has_no_effect() {
+        assert_eq!(
+            ApiError::erased().unknown_if_transient().outcome,
+            Outcome::NoEffect
+        );
+        let transient = ApiError::from(KeyringError::Sealed).unknown_if_transient();
+        assert_eq!(transient.outcome, Outcome::Unknown);
     }
 }

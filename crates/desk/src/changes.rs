@@ -125,10 +125,10 @@ impl DeskService {
     async fn try_reopen(&self, target: Target<'_>, caller: &Caller) -> ApiResult<ConversationView> {
         let cached = self.changeable(target, &Reader::Tenant, false).await?;
         let ConversationState::Closed(closed) = self.chat.rows(&cached.id).await?.head.state else {
-            return self
+            let view = self
                 .chat
-                .changed_view(target.tenant, caller, &cached, target.purpose)
-                .await;
+                .permitted_view(target.tenant, caller, &cached, target.purpose);
+            return view.await.map_err(ApiError::unknown_if_transient);
         };
         let now = self.context.groups.clock().date()?;
         let control = self.context.groups.control();

@@ -254,30 +254,39 @@ impl ChatService {
         cached: &Arc<CachedConversation>,
         purpose: &str,
     ) -> ApiResult<ConversationView> {
-        let view = async {
-            self.context.barriers(&cached.id).await?;
-            let keys = self.context.known_tenant(tenant).await?;
-            let reader = caller.reader()?;
-            cached.learn_visitor(&self.context.groups).await?;
-            let read = self
-                .gate
-                .read_if_permitted(&keys, &reader, Arc::clone(cached), purpose)
-                .await?;
-            // Even without content, the view has the assignee and counts the notes.
-            let viewer = self.gate.viewer(&keys, &reader, &cached.id).await?;
-            drop(keys);
-            match read {
-                Some(read) => self.serve_view(tenant, caller, &read).await,
-                None => {
-                    self.decrypt_view(
-                        &Permitted::without_content(self.rows(&cached.id).await?),
-                        viewer.unwrap_or(Viewer::SUBJECT),
-                    )
-                    .await
-                }
+        let view = self.permitted_view(tenant, caller, cached, purpose).await;
+        view.map_err(ApiError::after_the_effect)
+    }
+
+    /// Like [`Self::changed_view`], for a call that has changed nothing.
+    pub async fn permitted_view(
+        &self,
+        tenant: &TenantId,
+        caller: &Caller,
+        cached: &Arc<CachedConversation>,
+        purpose: &str,
+    ) -> ApiResult<ConversationView> {
+        self.context.barriers(&cached.id).await?;
+        let keys = self.context.known_tenant(tenant).await?;
+        let reader = caller.reader()?;
+        cached.learn_visitor(&self.context.groups).await?;
+        let read = self
+            .gate
+            .read_if_permitted(&keys, &reader, Arc::clone(cached), purpose)
+            .await?;
+        // Even without content, the view has the assignee and counts the notes.
+        let viewer = self.gate.viewer(&keys, &reader, &cached.id).await?;
+        drop(keys);
+        match read {
+            Some(read) => self.serve_view(tenant, caller, &read).await,
+            None => {
+                self.decrypt_view(
+                    &Permitted::without_content(self.rows(&cached.id).await?),
+                    viewer.unwrap_or(Viewer::SUBJECT),
+                )
+                .await
             }
-        };
-        view.await.map_err(ApiError::after_the_effect)
+        }
     }
 
     /// Returns what a reader may see of a conversation, and notes the read in the ledger.

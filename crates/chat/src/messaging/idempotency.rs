@@ -57,13 +57,13 @@ impl ChatService {
         let id = request_id(&keys, Some(given))?;
         drop(keys);
         let found = self.find_replayed_ack(message, &id).await;
-        found.map_err(ApiError::after_the_effect)
+        found.map_err(ApiError::unknown_if_transient)
     }
 
     /// Returns the ack of a message that an earlier call with the same request id stored.
     pub(crate) async fn replayed_ack(&self, message: &MessageInput, id: &MessageId) -> ApiResult<Ack> {
         let found = self.find_replayed_ack(message, id).await;
-        let found = found.map_err(ApiError::after_the_effect)?;
+        let found = found.map_err(ApiError::unknown_if_transient)?;
         found.ok_or_else(|| self.cipher.damaged(&message.conversation, missing()))
     }
 

@@ -75,7 +75,7 @@ impl Choice {
 
 /// Marks the error of a step that follows a stored one.
 fn incomplete(error: ApiError) -> ApiError {
-    match error.after_the_effect() {
+    match error.unknown_if_transient() {
         error if error.outcome == Outcome::NoEffect => {
             error.partial("the notice and some consents may be recorded")
         }

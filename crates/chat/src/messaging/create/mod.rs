@@ -394,11 +394,14 @@ impl ChatService {
         };
         origin_stored.map_err(ApiError::after_the_effect)?;
         let view = match is_new {
-            true => self.view_of_new(id, new, &encrypted).await,
+            true => self
+                .view_of_new(id, new, &encrypted)
+                .await
+                .map_err(ApiError::after_the_effect),
             false => self.view_of_existing(tenant_id, caller, &id).await,
         };
         Ok(StoredCreation {
-            view: view.map_err(ApiError::after_the_effect)?,
+            view: view?,
             is_new,
             next_reply,
         })
@@ -460,9 +463,9 @@ impl ChatService {
                 .cached(id)
                 .await?
                 .ok_or_else(ApiError::erased)?;
-            self.changed_view(tenant, caller, &cached, "").await
+            self.permitted_view(tenant, caller, &cached, "").await
         };
-        view.await.map_err(ApiError::after_the_effect)
+        view.await.map_err(ApiError::unknown_if_transient)
     }
 
     async fn encode_creation(

@@ -170,7 +170,7 @@ impl ChatService {
                 let applied_edit = self
                     .concurrently_applied_edit(&cached.id, message, &id, &input)
                     .await;
-                let applied_edit = applied_edit.map_err(ApiError::after_the_effect)?;
+                let applied_edit = applied_edit.map_err(ApiError::unknown_if_transient)?;
                 return self.journal_retry(&cached, &input, applied_edit).await;
             }
             return Ok(EditAck {
