@@ -14,7 +14,9 @@ programs=("${@:2}")
 copy_libraries() {
     [ -d "$CARGO_TARGET_DIR/debug/build" ] || return 0
     mkdir -p "$1"
-    tar -c -C "$CARGO_TARGET_DIR/debug" --format=posix --exclude='eunoe*' build | tar -x -C "$1"
+    # Cargo's own lock keeps another build from changing the directory, which would make tar fail.
+    flock "$CARGO_TARGET_DIR/debug/.cargo-build-lock" \
+        tar -c -C "$CARGO_TARGET_DIR/debug" --format=posix --exclude='eunoe*' build | tar -x -C "$1"
 }
 
 if [ ! -x "$release/${programs[-1]}" ]; then
