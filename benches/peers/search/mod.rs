@@ -34,6 +34,8 @@ const BATCH: usize = 1_000;
 /// Time for the flushes and compactions that loading has started.
 const SETTLE: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(50);
+/// Attempts to finish some writes between two of the index's own updates, which are a minute apart.
+const ATTEMPTS: usize = 5;
 
 /// A running node.
 struct Store<'a> {
@@ -64,13 +66,19 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<(), Failure>
     )?;
     let store = Store::start(&node, &texts).await?;
     let build = store.update_index().await?;
-    let bytes = store.process.metric("eunoe_search_index_bytes").await? as f64 / (chats * EACH) as f64;
+    let bytes = store.index_bytes().await? as f64 / (chats * EACH) as f64;
     let indexed = store.time(sought(SEARCHES)).await?;
     let more = chats / 10;
-    let in_new = store.index_share(store.fill(chats..chats + more)).await?;
-    let in_old = store
-        .index_share(store.append(chats - more, &ids[chats - more..], 1))
-        .await?;
+    let fill_new = async |attempt| {
+        let first = chats + attempt * more;
+        store.fill(first..first + more).await
+    };
+    let in_new = store.index_share(fill_new).await?;
+    let append_to_old = async |attempt| {
+        let first = chats - (attempt + 1) * more;
+        store.append(first, &ids[first..first + more], 1).await
+    };
+    let in_old = store.index_share(append_to_old).await?;
     drop(store);
 
     let peer = postgres::measure(&texts, chats, sought(plan.rounds), sought(SEARCHES)).await?;
@@ -230,12 +238,27 @@ impl<'a> Store<'a> {
         Ok(cpu(self.process.pid())? - before)
     }
 
-    /// Returns the CPU time for indexing some writes, as a share of that for the writes.
-    async fn index_share<T>(&self, writes: impl Future<Output = Result<T, Failure>>) -> Result<f64, Failure> {
-        let before = cpu(self.process.pid())?;
-        writes.await?;
-        let written = cpu(self.process.pid())? - before;
-        tokio::time::sleep(SETTLE).await;
-        Ok(self.update_index().await?.as_secs_f64() / written.as_secs_f64())
+    async fn index_bytes(&self) -> Result<u64, Failure> {
+        self.process.metric("eunoe_search_index_bytes").await
+    }
+
+    /// Returns the CPU time for indexing some writes, as a share of that for the writes. `write` gets the number of
+    /// the attempt, and writes to other conversations in each.
+    async fn index_share<T>(&self, write: impl AsyncFn(usize) -> Result<T, Failure>) -> Result<f64, Failure> {
+        for attempt in 0..ATTEMPTS {
+            let bytes_before = self.index_bytes().await?;
+            let cpu_before = cpu(self.process.pid())?;
+            write(attempt).await?;
+            let written = cpu(self.process.pid())? - cpu_before;
+            tokio::time::sleep(SETTLE).await;
+            // An update that the node started by itself would count as the writes' work, and lower the share.
+            let is_undisturbed = self.index_bytes().await? == bytes_before;
+            let indexed = self.update_index().await?;
+            if is_undisturbed {
+                return Ok(indexed.as_secs_f64() / written.as_secs_f64());
+            }
+            eprintln!("the node updated its index during the writes, so they are repeated");
+        }
+        Err("the writes do not fit between two updates of the index; lower EUNOE_BENCH_MESSAGES".into())
     }
 }
