@@ -4,7 +4,7 @@ use std::time::SystemTime;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 use crate::forms::{TOKEN_FIELD, button, hidden};
 use crate::visit::Visit;
@@ -108,7 +108,7 @@ fn icon() -> String {
     format!("data:image/svg+xml;base64,{}", BASE64_STANDARD.encode(ICON))
 }
 
-pub(super) fn head(title: &str) -> Markup {
+pub(super) fn head(title: &str) -> Html {
     html! {
         head {
             meta charset="utf-8";
@@ -122,7 +122,7 @@ pub(super) fn head(title: &str) -> Markup {
 }
 
 /// Returns a whole page.
-pub(super) fn render(visit: &Visit, page: &Page, content: Markup) -> String {
+pub(super) fn render(visit: &Visit, page: &Page, content: Html) -> String {
     let now = time(Some(SystemTime::now().into()));
     let whole = html! {
         (DOCTYPE)
@@ -147,7 +147,7 @@ pub(super) fn render(visit: &Visit, page: &Page, content: Markup) -> String {
     whole.into_string()
 }
 
-fn menu(current: &Page) -> Markup {
+fn menu(current: &Page) -> Html {
     html! {
         nav aria-label="Console" {
             @for (group, pages) in MENU {
@@ -181,7 +181,7 @@ pub(super) fn sign_in(problem: &str, to: &str) -> String {
     page.into_string()
 }
 
-fn caller(visit: &Visit) -> Markup {
+fn caller(visit: &Visit) -> Html {
     let global = &visit.global;
     let credential = match (&global.token_file, global.role) {
         (Some(_), _) => "token".to_owned(),

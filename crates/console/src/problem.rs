@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use eunoe_cli_common::failure::Failure;
 use eunoe_client::{ClientError, ErrorCode, Outcome};
 use eunoe_views::findings::FIX_CONNECTION;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::widgets::{prose, sentence};
 
@@ -105,7 +105,7 @@ impl Problem {
     }
 
     /// Explains the problem. The detail of a refusal names the roles that may read what is missing.
-    pub(super) fn notice(&self) -> Markup {
+    pub(super) fn notice(&self) -> Html {
         let has_detail = !self.detail.is_empty() && !self.detail.eq_ignore_ascii_case(self.title);
         html! {
             div.notice.bad[self.status.is_server_error()] {
@@ -214,9 +214,9 @@ mod tests {
         let problem = |status: tonic::Status| Problem::from(ClientError::from(status));
         let refused = problem(tonic::Status::permission_denied("no"));
         assert_eq!(refused.status, StatusCode::FORBIDDEN);
-        assert!(refused.notice().0.contains("may not read"));
+        assert!(refused.notice().into_string().contains("may not read"));
         let down = problem(tonic::Status::unavailable("down"));
         assert_eq!(down.status, StatusCode::SERVICE_UNAVAILABLE);
-        assert!(down.notice().0.contains("does not answer"));
+        assert!(down.notice().into_string().contains("does not answer"));
     }
 }

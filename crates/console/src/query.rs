@@ -8,7 +8,7 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use eunoe_cli_common::options::date_or_time;
 use eunoe_client::types::Timestamp;
 use eunoe_views::language::Language;
-use maud::{Markup, html};
+use maud::{Html, html};
 use url::form_urlencoded;
 
 use crate::problem::Problem;
@@ -118,7 +118,7 @@ impl Query {
     }
 
     /// Links to the first page of the list at `path`, and to the one after `next` unless that is empty.
-    pub(super) fn pager(&self, path: &str, next: &str) -> Markup {
+    pub(super) fn pager(&self, path: &str, next: &str) -> Html {
         let link = |after: &str| {
             let mut query = form_urlencoded::Serializer::new(String::new());
             if self.closed {
@@ -154,7 +154,7 @@ mod tests {
 
     #[test]
     fn a_link_keeps_the_filter_and_escapes_the_token() {
-        let links = Query::parse(b"closed").pager("cases", "a+b\"").0;
+        let links = Query::parse(b"closed").pager("cases", "a+b\"").into_string();
         assert!(
             links.contains(r#"href="cases?closed&amp;after=a%2Bb%22""#),
             "{links}"

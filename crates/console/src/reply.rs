@@ -4,17 +4,17 @@ use std::pin::Pin;
 
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_DISPOSITION;
-use axum::response::{Html, IntoResponse as _, Redirect, Response};
-use maud::Markup;
+use axum::response::{self, IntoResponse as _, Redirect, Response};
+use maud::Html;
 
 use crate::problem::Problem;
 
 /// An answer.
 pub(crate) enum Reply {
     /// The content of a page.
-    Page(Markup),
+    Page(Html),
     /// The content of a page, and a title that says more than that of its address.
-    Titled(&'static str, Markup),
+    Titled(&'static str, Html),
     /// A relative address, at which a reload does not repeat an action.
     Redirect(String),
     /// The name and the content of a download.
@@ -31,8 +31,8 @@ pub(crate) fn handler<'a, T: Into<Reply>>(
     Box::pin(async { answer.await.map(Into::into) })
 }
 
-impl From<Markup> for Reply {
-    fn from(content: Markup) -> Self {
+impl From<Html> for Reply {
+    fn from(content: Html) -> Self {
         Self::Page(content)
     }
 }
@@ -45,9 +45,11 @@ impl From<(String, String)> for Reply {
 
 impl Reply {
     /// Returns the response. `frame` makes a whole page of the content.
-    pub(crate) fn response(self, status: StatusCode, frame: impl FnOnce(Markup) -> String) -> Response {
+    pub(crate) fn response(self, status: StatusCode, frame: impl FnOnce(Html) -> String) -> Response {
         match self {
-            Self::Page(content) | Self::Titled(_, content) => (status, Html(frame(content))).into_response(),
+            Self::Page(content) | Self::Titled(_, content) => {
+                (status, response::Html(frame(content))).into_response()
+            }
             Self::Redirect(to) => Redirect::to(&to).into_response(),
             Self::File(name, content) => (
                 [(CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\""))],

@@ -3,7 +3,7 @@
 use eunoe_client::types::Timestamp;
 use eunoe_views::page::html::inert;
 use eunoe_views::page::wording::{capitalized, date};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The colour of a badge. Its text always carries the meaning too.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,27 +26,27 @@ impl Tone {
     }
 }
 
-pub(super) fn badge(tone: Tone, label: &str) -> Markup {
+pub(super) fn badge(tone: Tone, label: &str) -> Html {
     html! { span class={ "badge " (tone.class()) } { (inert(label)) } }
 }
 
 /// Shows a text that someone else wrote. Its writing direction does not affect its neighbours.
-pub(super) fn text(value: &str) -> Markup {
+pub(super) fn text(value: &str) -> Html {
     html! { bdi { (inert(value)) } }
 }
 
 /// Shows a second, quieter line in a cell, unless it is empty.
-pub(super) fn aside(value: &str) -> Markup {
+pub(super) fn aside(value: &str) -> Html {
     html! { @if !value.is_empty() { small { (text(value)) } } }
 }
 
 /// Shows an id or an address.
-pub(super) fn code(value: &str) -> Markup {
+pub(super) fn code(value: &str) -> Html {
     html! { code { (inert(value)) } }
 }
 
 /// Shows a text in which backticks enclose commands.
-pub(super) fn prose(value: &str) -> Markup {
+pub(super) fn prose(value: &str) -> Html {
     html! {
         @for (index, part) in value.split('`').enumerate() {
             @if index % 2 == 1 { (code(part)) } @else { (inert(part)) }
@@ -55,7 +55,7 @@ pub(super) fn prose(value: &str) -> Markup {
 }
 
 /// Shows a line of the command line's output as a sentence.
-pub(super) fn sentence(line: &str) -> Markup {
+pub(super) fn sentence(line: &str) -> Html {
     prose(&format!("{}.", capitalized(line).trim_end_matches('.')))
 }
 
@@ -73,26 +73,26 @@ pub(super) fn ids(ids: &[impl ToString]) -> String {
 }
 
 /// Shows a time, or nothing if it is not set.
-pub(super) fn time(time: Option<Timestamp>) -> Markup {
+pub(super) fn time(time: Option<Timestamp>) -> Html {
     html! { @if let Some(time) = time { time datetime=(Timestamp { nanos: 0, ..time }) { (date(time)) } } }
 }
 
-pub(super) fn card(title: &str, content: Markup) -> Markup {
+pub(super) fn card(title: &str, content: Html) -> Html {
     html! { section.card { h2 { (inert(title)) } (content) } }
 }
 
 /// Shows labels with their values.
-pub(super) fn facts<'a>(facts: impl IntoIterator<Item = (&'a str, Markup)>) -> Markup {
+pub(super) fn facts<'a>(facts: impl IntoIterator<Item = (&'a str, Html)>) -> Html {
     html! { dl.facts { @for (label, value) in facts { div { dt { (label) } dd { (value) } } } } }
 }
 
 /// Shows a table, or the sentence `if_empty` if there are no rows. On a phone, each row becomes a list of
 /// labelled values. The roles keep it a table for screen readers.
-pub(super) fn table<Row: IntoIterator<Item = Markup>>(
+pub(super) fn table<Row: IntoIterator<Item = Html>>(
     columns: &[&str],
     rows: impl IntoIterator<Item = Row>,
     if_empty: &str,
-) -> Markup {
+) -> Html {
     let rows = Vec::from_iter(rows);
     if rows.is_empty() {
         return html! { p.empty { (prose(if_empty)) } };
@@ -129,10 +129,10 @@ mod tests {
             card(hostile, text(hostile)),
             table(&["Name"], [[code(hostile)]], ""),
         ] {
+            let markup = markup.into_string();
             assert!(
-                !markup.0.contains("<img") && !markup.0.contains('\u{202e}'),
-                "{}",
-                markup.0
+                !markup.contains("<img") && !markup.contains('\u{202e}'),
+                "{markup}"
             );
         }
     }

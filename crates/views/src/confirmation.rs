@@ -3,7 +3,7 @@
 use eunoe_client::erasure_types::{Erasure, ErasureState};
 use eunoe_client::types::{Case, CaseKind, CaseOutcome, CaseStep, CaseStepKind, ProcessingFacts, Timestamp};
 use eunoe_evidence::{AnnexRecipient, Delivery};
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 use crate::export::html::{block, details, list};
 use crate::export::{STYLE, facts};
@@ -54,7 +54,7 @@ pub struct Confirmation<'a> {
 }
 
 /// Words the state of an erasure for its person.
-pub fn erasure_state(l: Language, erasure: &Erasure) -> Markup {
+pub fn erasure_state(l: Language, erasure: &Erasure) -> Html {
     html! {
         @match erasure.state() {
             ErasureState::Destroyed => (l.with("erased_on", &[l.time(erasure.destroy_time)])),
@@ -67,7 +67,7 @@ pub fn erasure_state(l: Language, erasure: &Erasure) -> Markup {
 }
 
 /// Words what a recipient knows of an erasure.
-pub fn recipient_state(l: Language, recipient: &AnnexRecipient) -> Markup {
+pub fn recipient_state(l: Language, recipient: &AnnexRecipient) -> Html {
     let name = [inline(&recipient.name)];
     match recipient.delivery {
         Delivery::Pending => l.with("recipient_pending", &name),
@@ -77,7 +77,7 @@ pub fn recipient_state(l: Language, recipient: &AnnexRecipient) -> Markup {
 }
 
 impl Searched {
-    fn html(&self, l: Language) -> Markup {
+    fn html(&self, l: Language) -> Html {
         html! {
             @if !self.reference.is_empty() {
                 h2 { (l.text("we_searched")) }
@@ -119,7 +119,7 @@ impl Confirmation<'_> {
                 body { main {
                     h1 { (l.text("answer")) }
                     p { (l.with(intro, &[kind, l.day(case.receive_time), l.day(case.close_time.or(Some(self.time)))])) }
-                    (details(&rows))
+                    (details(rows))
                     (self.searched.html(l))
                     h2 { (l.text("we_did")) }
                     ul { @for line in self.actions(l) { li { (line) } } }
@@ -153,7 +153,7 @@ impl Confirmation<'_> {
         })
     }
 
-    fn actions(&self, l: Language) -> Vec<Markup> {
+    fn actions(&self, l: Language) -> Vec<Html> {
         use CaseStepKind as K;
         let last = |kind| self.steps.iter().rfind(|step| step.kind() == kind);
         let steps = [

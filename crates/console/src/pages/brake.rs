@@ -4,7 +4,7 @@ use std::time::SystemTime;
 
 use eunoe_client::erasure_types::{BrakeDecision, DecideBrakedErasuresRequest, GetErasureBrakeResponse};
 use eunoe_client::types::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::forms::{button, field, form, hidden, irreversible, time_field};
 use crate::problem::{Problem, ask};
@@ -15,7 +15,7 @@ use crate::widgets::{card, facts, text, time};
 const FIELDS: [&str; 4] = ["decision", "requester", "user", "since"];
 
 /// A notice for the list of erasures, if any wait.
-pub(super) fn notice(state: &GetErasureBrakeResponse) -> Option<Markup> {
+pub(super) fn notice(state: &GetErasureBrakeResponse) -> Option<Html> {
     let content = html! {
         p { "Erasures beyond the budget: " strong { (state.waiting) } ". The first one's keys are destroyed on " (time(state.first_hold_end_time)) "." }
         a.button href="brake" { "Release or cancel them" }
@@ -23,7 +23,7 @@ pub(super) fn notice(state: &GetErasureBrakeResponse) -> Option<Markup> {
     (state.waiting > 0).then(|| card("The brake holds erasures", content))
 }
 
-pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
+pub(crate) async fn page(visit: &Visit) -> Result<Html, Problem> {
     let state = ask(visit.client().await?.erasure_brake()).await?;
     let budget = state.brake.map_or_else(
         || "None".to_owned(),
@@ -87,7 +87,7 @@ fn request(query: &Query) -> Result<DecideBrakedErasuresRequest, Problem> {
     Ok(request)
 }
 
-pub(crate) async fn preview(visit: &Visit) -> Result<Markup, Problem> {
+pub(crate) async fn preview(visit: &Visit) -> Result<Html, Problem> {
     let mut request = request(&visit.query)?;
     request.dry_run = true;
     // The decision must not cover erasures that arrive after they were counted.
@@ -125,7 +125,7 @@ pub(crate) async fn preview(visit: &Visit) -> Result<Markup, Problem> {
     ))
 }
 
-pub(crate) async fn decide(visit: &Visit) -> Result<Markup, Problem> {
+pub(crate) async fn decide(visit: &Visit) -> Result<Html, Problem> {
     let request = request(&visit.query)?;
     let (done, why) = match request.decision() == BrakeDecision::Cancel {
         true => (

@@ -6,7 +6,7 @@ use eunoe_client::accountability_types::{
 use eunoe_views::page::destination::Report as _;
 use eunoe_views::page::wording::or_else;
 use eunoe_views::queries::list_breaches;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::breaches;
 use crate::forms::{area, choose, field, form, hidden, once, primary, select, time_field};
@@ -15,7 +15,7 @@ use crate::reply::Reply;
 use crate::visit::Visit;
 use crate::widgets::{card, ids, table, text, time};
 
-pub(super) fn open_form(visit: &Visit) -> Markup {
+pub(super) fn open_form(visit: &Visit) -> Html {
     let scopes = [
         (BreachScope::Reader, "One person's credentials"),
         (BreachScope::Role, "The credentials of a role"),
@@ -59,7 +59,7 @@ pub(crate) async fn open(visit: &Visit) -> Result<Reply, Problem> {
     )))
 }
 
-pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
+pub(crate) async fn page(visit: &Visit) -> Result<Html, Problem> {
     let id = visit.query.id()?;
     let client = visit.client().await?;
     let all = ask(list_breaches(&client)).await?;
@@ -80,7 +80,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
     })
 }
 
-fn update_form(visit: &Visit, breach: &Breach) -> Markup {
+fn update_form(visit: &Visit, breach: &Breach) -> Html {
     let risks = [
         (BreachRisk::Unspecified, "Not assessed"),
         (BreachRisk::Unlikely, "Unlikely: no notification"),
@@ -140,7 +140,7 @@ pub(crate) async fn report(visit: &Visit) -> Result<(String, String), Problem> {
     Ok((format!("breach-{id}.html"), report.html()))
 }
 
-pub(crate) async fn affected(visit: &Visit) -> Result<Markup, Problem> {
+pub(crate) async fn affected(visit: &Visit) -> Result<Html, Problem> {
     let id = visit.query.id()?;
     let client = visit.client().await?;
     let mut request = ListAffectedRequest {

@@ -5,7 +5,7 @@ use eunoe_views::accesses::accessor_text;
 use eunoe_views::breach::{Revocation, scope_text};
 use eunoe_views::page::wording::capitalized;
 use eunoe_views::queries::list_breaches;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::breach::open_form;
 use crate::forms::folded;
@@ -17,7 +17,7 @@ use crate::widgets::{Tone, aside, badge, card, code, sentence, table, text, time
 
 pub(super) const COLUMNS: [&str; 5] = ["Deadline", "Authority", "Risk", "Compromised", "Breach"];
 
-pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
+pub(crate) async fn page(visit: &Visit) -> Result<Html, Problem> {
     let client = visit.client().await?;
     let query = &visit.query;
     let (all, unusual) = tokio::join!(
@@ -44,7 +44,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
     })
 }
 
-pub(super) fn row(breach: &Breach) -> [Markup; 5] {
+pub(super) fn row(breach: &Breach) -> [Html; 5] {
     let authority = match breach.authority_time {
         Some(_) => html! { (badge(Tone::Good, "Notified")) small { (time(breach.authority_time)) } },
         None if breach.overdue => badge(Tone::Bad, "Overdue"),
@@ -80,7 +80,7 @@ pub(super) fn row(breach: &Breach) -> [Markup; 5] {
     ]
 }
 
-fn readers(readers: &[UnusualReader]) -> Markup {
+fn readers(readers: &[UnusualReader]) -> Html {
     let rows = readers.iter().take(ROWS.into()).map(|one| {
         [
             time(one.hour_time),

@@ -5,7 +5,7 @@ use eunoe_cli_common::json::short;
 use eunoe_cli_common::options::Global;
 use eunoe_client::types::{Case, CaseKind, CaseOutcome, ListCasesRequest};
 use eunoe_types::Role;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::layout::CASES;
 use crate::problem::{Problem, ask};
@@ -14,7 +14,7 @@ use crate::widgets::{Tone, aside, badge, card, code, table, text, time, words};
 
 pub(super) const COLUMNS: [&str; 5] = ["Deadline", "Status", "Right", "Person", "Case"];
 
-pub(crate) async fn page(global: &Global, query: &Query) -> Result<Markup, Problem> {
+pub(crate) async fn page(global: &Global, query: &Query) -> Result<Html, Problem> {
     let client = ask(tenant_client_as(global, Role::Dpo)).await?;
     let request = ListCasesRequest {
         closed: query.closed,
@@ -42,7 +42,7 @@ pub(crate) async fn page(global: &Global, query: &Query) -> Result<Markup, Probl
     })
 }
 
-pub(super) fn status(case: &Case) -> Markup {
+pub(super) fn status(case: &Case) -> Html {
     let outcome = words(short(case.outcome().as_str_name(), "CASE_OUTCOME_"));
     match (case.outcome() == CaseOutcome::Unspecified, case.overdue) {
         (true, true) => badge(Tone::Bad, "Overdue"),
@@ -53,7 +53,7 @@ pub(super) fn status(case: &Case) -> Markup {
     }
 }
 
-pub(super) fn row(case: &Case) -> [Markup; 5] {
+pub(super) fn row(case: &Case) -> [Html; 5] {
     let (right, article) = right(case.kind());
     [
         html! {

@@ -7,7 +7,7 @@ use eunoe_client::erasure_types::{Erasure, ErasureKind, ErasureState, GetReceipt
 use eunoe_evidence::{AnnexRecipient, Delivery};
 use eunoe_views::erasure::{self as show, Stage};
 use eunoe_views::page::wording::timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::evidence::{Checked, check, recipients};
 use crate::forms::{action_link, button, choose, folded, form, hidden, refresh};
@@ -31,7 +31,7 @@ pub(super) const STAGES: [(&str, &str); 4] = [
     ),
 ];
 
-pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
+pub(crate) async fn page(visit: &Visit) -> Result<Html, Problem> {
     let id = visit.query.id()?;
     let client = visit.client().await?;
     let erasure = ask(client.erasures().get(id)).await?;
@@ -64,7 +64,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
 }
 
 /// Shows an erasure's stages, with the way to cancel it while that is possible.
-pub(super) fn summary(visit: &Visit, erasure: &Erasure) -> Markup {
+pub(super) fn summary(visit: &Visit, erasure: &Erasure) -> Html {
     html! {
         (stages(erasure))
         @if matches!(erasure.state(), ErasureState::Requested | ErasureState::Fenced) {
@@ -122,7 +122,7 @@ pub(super) fn reason(erasure: &Erasure) -> String {
     words(short(erasure.reason().as_str_name(), "ERASURE_REASON_"))
 }
 
-pub(super) fn status(erasure: &Erasure) -> Markup {
+pub(super) fn status(erasure: &Erasure) -> Html {
     let (tone, label) = match erasure.state() {
         ErasureState::Requested => (Tone::Warn, "Awaits a second person"),
         ErasureState::Fenced => (Tone::Warn, STAGES[0].0),
@@ -148,7 +148,7 @@ pub(super) fn stage_result(stage: Stage) -> (Tone, &'static str) {
     }
 }
 
-fn stages(erasure: &Erasure) -> Markup {
+fn stages(erasure: &Erasure) -> Html {
     let details = [
         (erasure.fence_time, &[][..]),
         (erasure.rekey_time, &[]),
@@ -174,7 +174,7 @@ pub(super) async fn evidence(
     client: &Client,
     erasure: &Erasure,
     ticket: Option<&Ticket>,
-) -> Markup {
+) -> Html {
     if erasure.state() != ErasureState::Destroyed {
         return html! { p.empty { "There is a receipt only once the keys are destroyed." } };
     }
@@ -213,7 +213,7 @@ pub(super) async fn evidence(
     }
 }
 
-fn waive_form(visit: &Visit, id: &str, recipient: &str) -> Markup {
+fn waive_form(visit: &Visit, id: &str, recipient: &str) -> Html {
     let grounds = [
         (WaiverGround::NotifiedOtherwise, "I notified it in another way"),
         (WaiverGround::NotDisclosed, "It never received the data"),
@@ -230,7 +230,7 @@ fn waive_form(visit: &Visit, id: &str, recipient: &str) -> Markup {
     )
 }
 
-fn recipient_row(visit: &Visit, id: &str, recipient: &AnnexRecipient) -> [Markup; 2] {
+fn recipient_row(visit: &Visit, id: &str, recipient: &AnnexRecipient) -> [Html; 2] {
     let at = |time_ms: &u64| time(Some(timestamp(*time_ms)));
     let delivery = match &recipient.delivery {
         Delivery::Pending => {

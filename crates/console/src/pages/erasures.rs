@@ -7,7 +7,7 @@ use eunoe_client::erasure_types::Erasure;
 use eunoe_types::Role;
 use eunoe_views::erasure::{Stage, stages};
 use eunoe_views::page::country;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::erasure::{STAGES, reason, stage_result, status, target};
 use crate::layout::ERASURES;
@@ -15,7 +15,7 @@ use crate::problem::{Problem, ask};
 use crate::query::{Query, ROWS};
 use crate::widgets::{Tone, aside, badge, card, code, table, text, time};
 
-pub(crate) async fn page(global: &Global, query: &Query) -> Result<Markup, Problem> {
+pub(crate) async fn page(global: &Global, query: &Query) -> Result<Html, Problem> {
     let client = ask(tenant_client_as(global, Role::Dpo)).await?;
     let erasures = client.erasures();
     let (listed, brake, recipients) = tokio::join!(
@@ -45,7 +45,7 @@ pub(crate) async fn page(global: &Global, query: &Query) -> Result<Markup, Probl
     })
 }
 
-fn row(erasure: &Erasure) -> [Markup; 4] {
+fn row(erasure: &Erasure) -> [Html; 4] {
     [
         html! {
             a href={ "erasure?id=" (erasure.id) } { (code(&erasure.id)) }
@@ -63,7 +63,7 @@ fn row(erasure: &Erasure) -> [Markup; 4] {
     ]
 }
 
-fn recipient_row(recipient: &RecipientStatus) -> [Markup; 3] {
+fn recipient_row(recipient: &RecipientStatus) -> [Html; 3] {
     let backlog = match recipient.pending {
         0 => badge(Tone::Good, "None pending"),
         count => badge(Tone::Warn, &format!("{count} pending")),

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 use eunoe_client::Client;
 use eunoe_client::audit_types::ListAuditEventsRequest;
 use eunoe_views::page::wording::counted;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 
 use crate::forms::{self, button, day, field, form, hidden, primary};
@@ -68,7 +68,7 @@ impl Filters {
         })
     }
 
-    fn fields(&self, visit: &Visit) -> Markup {
+    fn fields(&self, visit: &Visit) -> Html {
         html! {
             (field("From (UTC)", "since", "date", &self.since, false))
             (field("Before (UTC)", "until", "date", &self.until, false))
@@ -82,7 +82,7 @@ impl Filters {
         }
     }
 
-    fn next_page(&self, after: &str) -> Markup {
+    fn next_page(&self, after: &str) -> Html {
         html! {
             (hidden("since", &self.since)) (hidden("until", &self.until))
             (hidden("action", &self.action)) (hidden("object", &self.object))
@@ -93,14 +93,14 @@ impl Filters {
 }
 
 /// A name must not appear in an address. A read-only console takes no forms, so it has no filter with a name.
-fn filter_form(visit: &Visit, content: Markup) -> Markup {
+fn filter_form(visit: &Visit, content: Html) -> Html {
     match visit.console.is_read_only {
         true => html! { form.fields action="events" { (content) } },
         false => form(visit, "events", content),
     }
 }
 
-pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
+pub(crate) async fn page(visit: &Visit) -> Result<Html, Problem> {
     let filters = Filters::read(&visit.query)?;
     let request = filters.request(&visit.query.after)?;
     let (events, next) = fetch(&visit.client().await?, request).await?;
@@ -149,7 +149,7 @@ fn string<'a>(event: &'a Value, key: &str) -> &'a str {
     value.as_str().or(value[0].as_str()).unwrap_or_default()
 }
 
-fn row(event: &Value) -> [Markup; 5] {
+fn row(event: &Value) -> [Html; 5] {
     let get = |key| string(event, key);
     let count = event["eunoe.count"].as_u64().filter(|count| *count > 1);
     let outcome = match (get("event.outcome"), get("event.type")) {
@@ -182,7 +182,7 @@ fn caller(event: &Value) -> String {
     known.map_or_else(String::new, |(kind, name)| format!("{kind} {name}"))
 }
 
-fn object(kind: &str, id: &str) -> Markup {
+fn object(kind: &str, id: &str) -> Html {
     let is_id = id.len() == 32 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
     let has_page = is_id && ["case", "erasure", "breach"].contains(&kind);
     html! {

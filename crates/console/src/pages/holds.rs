@@ -6,7 +6,7 @@ use eunoe_client::types::{
     DeferredErasure, Hold, HoldGround, ListDeferredErasuresRequest, ListHoldsRequest, PlaceHoldRequest,
 };
 use eunoe_client::{Client, input};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::forms::{action_link, area, choose, field, folded, form, once, primary};
 use crate::layout::HOLDS;
@@ -18,7 +18,7 @@ use crate::widgets::{Tone, aside, badge, card, code, table, text, time, words};
 
 pub(super) const COLUMNS: [&str; 5] = ["Review", "Status", "Ground", "Held data", "Hold"];
 
-pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
+pub(crate) async fn page(visit: &Visit) -> Result<Html, Problem> {
     let client = visit.client().await?;
     let query = &visit.query;
     let listed = ask(client.list_holds(ListHoldsRequest::default())).await?;
@@ -64,7 +64,7 @@ pub(super) async fn deferred(client: &Client) -> Result<Vec<DeferredErasure>, Pr
 }
 
 /// Names what a deferred erasure is for.
-pub(super) fn deferred_target(erasure: &DeferredErasure) -> Markup {
+pub(super) fn deferred_target(erasure: &DeferredErasure) -> Html {
     match (erasure.subject.as_str(), erasure.conversation_id.as_str()) {
         ("", "") => text("A person without a stored reference, and any visitors who are linked to them"),
         ("", id) => html! { "The conversation " (code(id)) },
@@ -72,7 +72,7 @@ pub(super) fn deferred_target(erasure: &DeferredErasure) -> Markup {
     }
 }
 
-fn deferred_row(visit: &Visit, erasure: &DeferredErasure) -> [Markup; 4] {
+fn deferred_row(visit: &Visit, erasure: &DeferredErasure) -> [Html; 4] {
     let status = match (
         erasure.hold_ids.is_empty(),
         erasure.needs_decision,
@@ -94,7 +94,7 @@ fn deferred_row(visit: &Visit, erasure: &DeferredErasure) -> [Markup; 4] {
 }
 
 /// The form that places a hold. `target` is the field that names a person or a conversation.
-pub(super) fn place_form(visit: &Visit, target: Markup) -> Markup {
+pub(super) fn place_form(visit: &Visit, target: Html) -> Html {
     let grounds = [
         (HoldGround::LegalClaims, "Legal claims"),
         (HoldGround::LegalObligation, "A legal obligation or public task"),
@@ -141,7 +141,7 @@ pub(crate) async fn place(visit: &Visit) -> Result<Reply, Problem> {
     )))
 }
 
-pub(super) fn row(visit: &Visit, hold: &Hold) -> [Markup; 5] {
+pub(super) fn row(visit: &Visit, hold: &Hold) -> [Html; 5] {
     let ground = words(short(hold.ground().as_str_name(), "HOLD_GROUND_"));
     [
         html! { strong { (time(hold.review_time)) } small { "Placed " (time(hold.place_time)) } },

@@ -4,7 +4,7 @@ use eunoe_client::accountability_types::{Finding, Severity};
 use eunoe_views::findings::{Tally, check_title};
 use eunoe_views::page::wording::counted;
 use eunoe_views::queries::{check_cluster, check_tenant};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{people, urgent};
 use crate::layout::{BREACHES, CASES, ERASURES, HOLDS};
@@ -12,7 +12,7 @@ use crate::problem::{Problem, ask};
 use crate::visit::Visit;
 use crate::widgets::{Tone, badge, card, prose, text};
 
-pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
+pub(crate) async fn page(visit: &Visit) -> Result<Html, Problem> {
     let global = &visit.global;
     let (urgent, cluster, tenant) = tokio::join!(
         Box::pin(urgent::list(visit)),
@@ -37,7 +37,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
     })
 }
 
-fn checks(findings: Result<Vec<Finding>, Problem>) -> Markup {
+fn checks(findings: Result<Vec<Finding>, Problem>) -> Html {
     let mut findings = match findings {
         Ok(findings) => findings,
         Err(problem) => return problem.notice(),
@@ -77,7 +77,7 @@ fn fixing_page(finding: &Finding) -> Option<(&'static str, &'static str)> {
     })
 }
 
-fn list(findings: &[Finding]) -> Markup {
+fn list(findings: &[Finding]) -> Html {
     html! {
         ul.findings {
             @for finding in findings {

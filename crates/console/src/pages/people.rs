@@ -7,7 +7,7 @@ use eunoe_client::types::{FindSubjectsRequest, FoundSubject};
 use eunoe_types::limits;
 use eunoe_views::page::wording::counted;
 use eunoe_views::queries::find_page;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::case::record::open_form;
 use crate::forms::{button, field, form, hidden, person, primary};
@@ -20,7 +20,7 @@ use crate::widgets::{card, table, text, time};
 const SEARCH_TIME: Duration = Duration::from_secs(8);
 
 /// The form that starts a search.
-pub(crate) fn search_form(visit: &Visit) -> Markup {
+pub(crate) fn search_form(visit: &Visit) -> Html {
     let query = field(
         "E-mail address, phone number or reference",
         "query",
@@ -55,7 +55,7 @@ pub(super) async fn find(
     }
 }
 
-pub(crate) async fn search(visit: &Visit) -> Result<Markup, Problem> {
+pub(crate) async fn search(visit: &Visit) -> Result<Html, Problem> {
     let client = visit.client().await?;
     let query = &visit.query;
     let mut request = FindSubjectsRequest {
@@ -123,7 +123,7 @@ pub(crate) async fn search(visit: &Visit) -> Result<Markup, Problem> {
     })
 }
 
-fn row(visit: &Visit, found: &FoundSubject) -> [Markup; 3] {
+fn row(visit: &Visit, found: &FoundSubject) -> [Html; 3] {
     let reasons = html! {
         @if found.by_reference { div { "Their reference" } }
         @for name in &found.attributes { div { "The attribute " (text(name)) } }

@@ -7,7 +7,7 @@ use eunoe_client::types::{
 };
 use eunoe_views::page::country;
 use eunoe_views::page::wording::{counted, listed};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::case::record::{further_forms, open_form};
 use super::{cases, holds, readers};
@@ -24,7 +24,7 @@ pub(super) async fn describe(client: &Client, subject: &str) -> Result<DescribeS
     .await
 }
 
-pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
+pub(crate) async fn page(visit: &Visit) -> Result<Html, Problem> {
     let client = visit.client().await?;
     let person = describe(&client, &visit.query.subject()?).await?;
     let readers = readers::section(visit, &client, &person.subject).await;
@@ -69,7 +69,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
 }
 
 /// Shows a person's reference, and what is stored about them.
-pub(super) fn stored(person: &DescribeSubjectResponse) -> Markup {
+pub(super) fn stored(person: &DescribeSubjectResponse) -> Html {
     let stored = person.stored.clone().unwrap_or_default();
     let status = person.status.clone().unwrap_or_default();
     let conversations = html! {
@@ -110,7 +110,7 @@ pub(super) fn stored(person: &DescribeSubjectResponse) -> Markup {
     }
 }
 
-fn decision(decision: &PurposeDecision) -> [Markup; 3] {
+fn decision(decision: &PurposeDecision) -> [Html; 3] {
     let state = words(short(decision.state().as_str_name(), "PURPOSE_STATE_"));
     [
         text(&decision.purpose),
@@ -119,7 +119,7 @@ fn decision(decision: &PurposeDecision) -> [Markup; 3] {
     ]
 }
 
-pub(crate) async fn lift(visit: &Visit) -> Result<Markup, Problem> {
+pub(crate) async fn lift(visit: &Visit) -> Result<Html, Problem> {
     let request = LiftRestrictionRequest {
         subject: visit.query.subject()?,
         informed: !visit.query.get("informed").is_empty(),

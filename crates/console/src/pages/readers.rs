@@ -4,7 +4,7 @@ use eunoe_client::Client;
 use eunoe_client::accountability_types::{Access, AccessKind, ListAccessesRequest, ListAccessesResponse};
 use eunoe_views::accesses::gap_text;
 use eunoe_views::page::wording::{counted, or_else};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::forms::{self, button, form};
 use crate::problem::{Problem, ask};
@@ -17,7 +17,7 @@ const PAGE_SIZE: i32 = 1_000;
 const PAGES_MAX: usize = 10;
 const COLUMNS: [&str; 4] = ["When", "Who", "What", "How often"];
 
-pub(super) async fn section(visit: &Visit, client: &Client, subject: &str) -> Markup {
+pub(super) async fn section(visit: &Visit, client: &Client, subject: &str) -> Html {
     let events = html! { (forms::person(subject)) (button("Show the audit events about this person")) };
     html! {
         @match fetch(client, subject).await {
@@ -48,7 +48,7 @@ async fn fetch(client: &Client, subject: &str) -> Result<ListAccessesResponse, P
     Ok(all)
 }
 
-fn entries(mut ledger: ListAccessesResponse) -> Markup {
+fn entries(mut ledger: ListAccessesResponse) -> Html {
     let accesses = &mut ledger.accesses;
     accesses.sort_by_key(|it| std::cmp::Reverse(it.last_time.map(|time| (time.seconds, time.nanos))));
     // An export is rare and matters most, so no number of reads may push it off the page.
@@ -69,7 +69,7 @@ fn entries(mut ledger: ListAccessesResponse) -> Markup {
     }
 }
 
-fn row(access: &Access) -> [Markup; 4] {
+fn row(access: &Access) -> [Html; 4] {
     let reader = access.reader.clone().unwrap_or_default();
     let name = match reader.is_owner {
         true => "The person".to_owned(),

@@ -6,12 +6,12 @@ use eunoe_views::page::outline::Block;
 use eunoe_views::page::wording::or_else;
 use eunoe_views::queries::fetch_record;
 use eunoe_views::ropa;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::problem::{Problem, ask};
 use crate::widgets::{facts, table, text};
 
-pub(crate) async fn page(global: &Global) -> Result<Markup, Problem> {
+pub(crate) async fn page(global: &Global) -> Result<Html, Problem> {
     let outline = ropa::illustrated(&ask(fetch_record(global)).await?);
     let sections = outline
         .blocks
@@ -36,7 +36,7 @@ pub(crate) async fn file(global: &Global) -> Result<(String, String), Problem> {
     ))
 }
 
-fn block(block: &Block) -> Markup {
+fn block(block: &Block) -> Html {
     let cell = |value: &String| text(&or_else(value, "none"));
     match block {
         Block::Facts(all) => facts(all.iter().map(|(label, value)| (*label, cell(value)))),

@@ -1,7 +1,7 @@
 //! Releases a hold or cancels an erasure, each after a page that states what follows.
 
 use eunoe_client::types::{ListHoldsRequest, ReleaseHoldRequest};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::holds::{deferred, deferred_target};
 use crate::forms::{form, hidden, irreversible};
@@ -10,7 +10,7 @@ use crate::reply::Reply;
 use crate::visit::Visit;
 use crate::widgets::{card, code, text};
 
-pub(crate) async fn preview_release(visit: &Visit) -> Result<Markup, Problem> {
+pub(crate) async fn preview_release(visit: &Visit) -> Result<Html, Problem> {
     let id = visit.query.id()?;
     let client = visit.client().await?;
     let holds = ask(client.list_holds(ListHoldsRequest::default())).await?.holds;
@@ -47,7 +47,7 @@ pub(crate) async fn release(visit: &Visit) -> Result<Reply, Problem> {
     Ok(Reply::Redirect("holds".to_owned()))
 }
 
-pub(crate) async fn preview_cancel(visit: &Visit) -> Result<Markup, Problem> {
+pub(crate) async fn preview_cancel(visit: &Visit) -> Result<Html, Problem> {
     let id = visit.query.id()?;
     Ok(card(
         "What the cancellation covers",

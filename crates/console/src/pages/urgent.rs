@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use eunoe_client::types::{ListCasesRequest, ListHoldsRequest, Timestamp};
 use eunoe_views::page::wording::counted;
 use eunoe_views::queries::list_breaches;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::cases::right;
 use super::holds::{deferred, deferred_target};
@@ -21,13 +21,13 @@ const DAY_S: i64 = 24 * HOUR_S;
 
 struct Task {
     due: Option<Timestamp>,
-    what: Markup,
+    what: Html,
     href: String,
     action: &'static str,
 }
 
 /// Shows the list. `None` for a credential that has no tasks, and without a cluster, which the checks report.
-pub(super) async fn list(visit: &Visit) -> Option<Markup> {
+pub(super) async fn list(visit: &Visit) -> Option<Html> {
     let client = visit.client().await.ok()?;
     let (cases, breaches, holds, deferred, brake) = tokio::join!(
         ask(client.list_cases(ListCasesRequest {
@@ -99,7 +99,7 @@ pub(super) async fn list(visit: &Visit) -> Option<Markup> {
 }
 
 /// `problem` explains why some tasks may be missing.
-fn show(mut tasks: Vec<Task>, problem: Option<Markup>, now: i64) -> Markup {
+fn show(mut tasks: Vec<Task>, problem: Option<Html>, now: i64) -> Html {
     tasks.sort_by_key(|task| task.due.map_or(now, |due| due.seconds));
     let rows = tasks.iter().take(TASKS_MAX.into()).map(|task| {
         let (tone, left) = task.due.map_or((Tone::Bad, "Due now".to_owned()), |due| {

@@ -3,14 +3,14 @@
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use eunoe_verifier::FILE_BYTES_MAX;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::widgets::{card, prose};
 
 /// Built by `scripts/web/verifier.sh`. It travels inside the page, which may open no connection.
 const MODULE: &[u8] = include_bytes!("../../assets/verifier.wasm");
 
-pub(crate) fn page() -> Markup {
+pub(crate) fn page() -> Html {
     html! {
         noscript { p.notice { (prose("The verifier needs JavaScript. Without it, use `eunoe verify`.")) } }
         form #verifier data-bytes-max=(FILE_BYTES_MAX) autocomplete="off" {
@@ -45,7 +45,7 @@ pub(crate) fn page() -> Markup {
     }
 }
 
-fn further_checks() -> Markup {
+fn further_checks() -> Html {
     html! {
         fieldset {
             legend { "For a receipt" }
@@ -70,7 +70,7 @@ fn further_checks() -> Markup {
     }
 }
 
-fn file(id: &str, label: &str, hint: &str) -> Markup {
+fn file(id: &str, label: &str, hint: &str) -> Html {
     html! {
         div.file {
             label for=(id) { (label) }

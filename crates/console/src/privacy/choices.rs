@@ -5,7 +5,7 @@ use eunoe_client::types::{
     WithdrawConsentRequest,
 };
 use eunoe_views::export::html::{block, details, list as joined};
-use maud::{Markup, html};
+use maud::{Html, html};
 use url::form_urlencoded::byte_serialize;
 
 use super::person::Person;
@@ -42,7 +42,7 @@ fn choice(purpose: &Purpose, status: &SubjectStatus) -> Option<Choice> {
 }
 
 /// Shows each purpose with its state and the person's choice.
-pub(super) fn list(person: &Person<'_>, purposes: &[Purpose], status: &SubjectStatus) -> Markup {
+pub(super) fn list(person: &Person<'_>, purposes: &[Purpose], status: &SubjectStatus) -> Html {
     let l = person.l;
     html! {
         @for purpose in purposes {
@@ -51,7 +51,7 @@ pub(super) fn list(person: &Person<'_>, purposes: &[Purpose], status: &SubjectSt
             @let shown = if lacks_consent { l.text("not_consented") } else { l.text(state.as_str_name()) };
             div.card {
                 h3 { (inline(&purpose.description)) }
-                (details(&[
+                (details([
                     (l.text("basis"), html! { (l.text(purpose.basis().as_str_name())) }),
                     (l.text("categories"), joined(&purpose.categories)),
                     (l.text("shared_with"), joined(&purpose.recipients)),
@@ -93,7 +93,7 @@ pub(super) async fn preview(person: &Person<'_>) -> Result<Reply, Problem> {
     Ok(Reply::Page(card(
         title,
         html! {
-            (details(&[(l.text("purpose"), block(&purpose.description))]))
+            (details([(l.text("purpose"), block(&purpose.description))]))
             p { (covers) }
             (person.form("choice", html! {
                 (hidden("purpose", &purpose.name))

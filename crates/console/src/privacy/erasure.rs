@@ -3,7 +3,7 @@
 use eunoe_client::erasure_types::{ErasureReason, ErasureState, RequestErasureRequest, Target};
 use eunoe_views::confirmation::{erasure_state, recipient_state};
 use eunoe_views::export::html::{details, list};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::person::Person;
 use crate::evidence::{Checked, check, recipients};
@@ -77,7 +77,7 @@ pub(super) async fn request(person: &Person<'_>) -> Result<Reply, Problem> {
 }
 
 /// Shows the erasure of a link whose person is no longer readable.
-pub(super) async fn progress(person: &Person<'_>) -> Result<Markup, Problem> {
+pub(super) async fn progress(person: &Person<'_>) -> Result<Html, Problem> {
     let l = person.l;
     let console = &person.visit.console;
     let Some(ticket) = console.tickets.get(person.token) else {
@@ -95,7 +95,7 @@ pub(super) async fn progress(person: &Person<'_>) -> Result<Markup, Problem> {
         l.text("your_erasure"),
         html! {
             p { strong { (erasure_state(l, &erasure)) } }
-            (details(&[(l.text("erasure_number"), inline(&erasure.id))]))
+            (details([(l.text("erasure_number"), inline(&erasure.id))]))
             @if let Some(issued) = &issued {
                 @let checked = check(console, &erasure.id, issued, Some(&ticket));
             p.notice.good[matches!(checked, Checked::Valid)].bad[matches!(checked, Checked::Invalid(_))] {

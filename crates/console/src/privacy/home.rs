@@ -8,7 +8,7 @@ use eunoe_client::types::{ExportSubjectRequest, Notice};
 use eunoe_views::export::facts;
 use eunoe_views::export::html::block;
 use eunoe_views::language::Language;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::person::Person;
 use super::{choices, erasure, request};
@@ -24,7 +24,7 @@ const READS_MAX: usize = 20;
 /// The pages of the ledger that it reads for that.
 const PAGES_MAX: usize = 5;
 
-pub(super) async fn page(person: &Person<'_>) -> Result<Markup, Problem> {
+pub(super) async fn page(person: &Person<'_>) -> Result<Html, Problem> {
     let l = person.l;
     let (client, described) = match person.describe().await {
         Err(problem) if problem.reason == "ERASED" => return erasure::progress(person).await,
@@ -36,7 +36,7 @@ pub(super) async fn page(person: &Person<'_>) -> Result<Markup, Problem> {
     let reads = match known.controller {
         Some(_) => card(l.text("readers"), reads(l, &client, &described.subject).await?),
         // A tenant without a policy has no ledger.
-        None => Markup::default(),
+        None => Html::default(),
     };
     Ok(html! {
         p.about { (l.text("privacy_intro")) }
@@ -62,7 +62,7 @@ pub(super) async fn page(person: &Person<'_>) -> Result<Markup, Problem> {
 }
 
 /// Shows the notices in the reader's language, and the others if they cover another purpose.
-fn notices(l: Language, all: &[Notice]) -> Markup {
+fn notices(l: Language, all: &[Notice]) -> Html {
     let is_own = |notice: &Notice| Language::first_of(&notice.language) == Some(l);
     let is_covered = |purpose: &String| {
         all.iter()
@@ -75,7 +75,7 @@ fn notices(l: Language, all: &[Notice]) -> Markup {
     }
 }
 
-async fn reads(l: Language, client: &Client, subject: &str) -> Result<Markup, Problem> {
+async fn reads(l: Language, client: &Client, subject: &str) -> Result<Html, Problem> {
     let mut request = ListAccessesRequest {
         subject: subject.to_owned(),
         page_size: 1_000,
@@ -107,7 +107,7 @@ async fn reads(l: Language, client: &Client, subject: &str) -> Result<Markup, Pr
     })
 }
 
-fn read(l: Language, access: &Access) -> [Markup; 3] {
+fn read(l: Language, access: &Access) -> [Html; 3] {
     let reader = access.reader.clone().unwrap_or_default();
     let who = match reader.role.as_str() {
         _ if reader.is_owner => html! { (l.text("you")) },

@@ -12,7 +12,7 @@ use axum::http::{Method, StatusCode};
 use axum::response::Response;
 use eunoe_cli_common::context::role_for_links;
 use eunoe_views::language::Language;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 use crate::gate::Refusal;
 use crate::layout::head;
@@ -79,7 +79,7 @@ fn route<'a>(person: &'a Person<'a>, path: &str, is_post: bool) -> Option<Handle
 }
 
 /// The cluster's own messages are in English, and for staff.
-fn explain(l: Language, problem: &Problem) -> Markup {
+fn explain(l: Language, problem: &Problem) -> Html {
     let text = match problem.reason.as_str() {
         "TOKEN_EXPIRED" => l.text("link_expired"),
         "CASE_OPEN" => l.text("ask_open"),
@@ -91,7 +91,7 @@ fn explain(l: Language, problem: &Problem) -> Markup {
     html! { p.notice { (text) } }
 }
 
-fn frame(l: Language, title: &str, content: Markup) -> String {
+fn frame(l: Language, title: &str, content: Html) -> String {
     let page = html! {
         (DOCTYPE)
         html lang=(l.tag()) {

@@ -4,7 +4,7 @@ use eunoe_client::Client;
 use eunoe_client::types::{DescribeSubjectRequest, DescribeSubjectResponse};
 use eunoe_views::language::Language;
 use eunoe_views::page::html::inline;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::forms::{form, hidden};
 use crate::problem::{Problem, ask};
@@ -31,7 +31,7 @@ impl Person<'_> {
         format!("{path}?lang={}", self.l.tag())
     }
 
-    pub(super) fn form(&self, action: &str, content: Markup) -> Markup {
+    pub(super) fn form(&self, action: &str, content: Html) -> Html {
         form(
             self.visit,
             action,
@@ -40,11 +40,11 @@ impl Person<'_> {
     }
 
     /// States whose data a page is about.
-    pub(super) fn whose(&self, reference: &str) -> Markup {
+    pub(super) fn whose(&self, reference: &str) -> Html {
         html! { p { (self.l.with("whose_data", &[html! { strong { (inline(reference)) } }])) } }
     }
 
-    pub(super) fn back(&self) -> Markup {
+    pub(super) fn back(&self) -> Html {
         html! { a.button href=(self.href("./")) { (self.l.text("back")) } }
     }
 

@@ -2,7 +2,7 @@
 
 use eunoe_client::types::{CaseKind, OpenCaseRequest};
 use eunoe_views::export::html::details;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::person::Person;
 use crate::forms::{area, button, select};
@@ -10,7 +10,7 @@ use crate::problem::{Problem, ask};
 use crate::widgets::card;
 use eunoe_views::page::html::inline;
 
-pub(super) fn form(person: &Person<'_>) -> Markup {
+pub(super) fn form(person: &Person<'_>) -> Html {
     let l = person.l;
     let kinds = [
         (CaseKind::Rectification, l.text("ask_rectification")),
@@ -27,7 +27,7 @@ pub(super) fn form(person: &Person<'_>) -> Markup {
 }
 
 /// Sending the form twice opens one case.
-pub(super) async fn send(person: &Person<'_>) -> Result<Markup, Problem> {
+pub(super) async fn send(person: &Person<'_>) -> Result<Html, Problem> {
     let l = person.l;
     let query = &person.visit.query;
     let request = OpenCaseRequest {
@@ -43,7 +43,7 @@ pub(super) async fn send(person: &Person<'_>) -> Result<Markup, Problem> {
         l.text(case.kind().as_str_name()),
         html! {
             p { (l.text("ask_received")) }
-            (details(&[(l.text("request_number"), inline(&case.id)), (l.text("deadline"), l.day(case.due_time))]))
+            (details([(l.text("request_number"), inline(&case.id)), (l.text("deadline"), l.day(case.due_time))]))
             p.actions { (person.back()) }
         },
     ))

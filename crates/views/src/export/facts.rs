@@ -1,19 +1,19 @@
 //! Words the facts of GDPR Art. 15(1) for the person.
 
 use eunoe_client::types::{ProcessingFacts, SubjectStatus};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::html::{block, card, details, list};
 use crate::language::Language;
-use crate::page::html::inline;
+use crate::page::html::{inline, non_empty};
 use crate::retention::shortening;
 
 /// Who is responsible for the data.
-pub fn controller(l: Language, facts: &ProcessingFacts) -> Markup {
+pub fn controller(l: Language, facts: &ProcessingFacts) -> Html {
     let Some(controller) = &facts.controller else {
         return html! { p { (l.text("no_company")) } };
     };
-    details(&[
+    details([
         (l.text("company"), inline(&controller.name)),
         (l.text("address"), block(&controller.address)),
         (l.text("contact"), inline(&controller.contact)),
@@ -22,10 +22,10 @@ pub fn controller(l: Language, facts: &ProcessingFacts) -> Markup {
 }
 
 /// The purposes, with their legal bases and categories of data.
-pub(super) fn purposes(l: Language, facts: &ProcessingFacts) -> Markup {
+pub(super) fn purposes(l: Language, facts: &ProcessingFacts) -> Html {
     let cards = facts.purposes.iter().map(|purpose| {
         let special = match purpose.special_category_ground.as_str() {
-            "" => Markup::default(),
+            "" => Html::default(),
             ground => l.with("allowed_by", &[inline(ground)]),
         };
         let automated = html! { @if purpose.automated_decisions { (l.text("may_be_made")) } };
@@ -42,19 +42,19 @@ pub(super) fn purposes(l: Language, facts: &ProcessingFacts) -> Markup {
                 l.retention_class(&purpose.retention_class),
             ),
         ];
-        card(inline(&purpose.name), &rows)
+        card(inline(&purpose.name), rows)
     });
     html! { (or_else(cards.collect(), l.text("no_purposes"))) p { (l.text("source")) } }
 }
 
 /// The recipients, and the countries in which the data is stored.
-pub fn recipients(l: Language, facts: &ProcessingFacts) -> Markup {
+pub fn recipients(l: Language, facts: &ProcessingFacts) -> Html {
     let cards = facts.recipients.iter().map(|recipient| {
         let rows = [
             (l.text("description"), block(&recipient.description)),
             (l.text("country"), inline(&recipient.country)),
         ];
-        card(inline(&recipient.name), &rows)
+        card(inline(&recipient.name), rows)
     });
     html! {
         (or_else(cards.collect(), l.text("no_recipients")))
@@ -63,7 +63,7 @@ pub fn recipients(l: Language, facts: &ProcessingFacts) -> Markup {
 }
 
 /// The retention rules.
-pub fn retention(l: Language, facts: &ProcessingFacts) -> Markup {
+pub fn retention(l: Language, facts: &ProcessingFacts) -> Html {
     let days = |count: u32| match count {
         1 => l.with("day", &[html! { (count) }]),
         _ => l.with("days", &[html! { (count) }]),
@@ -83,13 +83,13 @@ pub fn retention(l: Language, facts: &ProcessingFacts) -> Markup {
             (l.text("a_closed"), closed),
             (l.text("change"), change.unwrap_or_default()),
         ];
-        card(l.with("rule", &[l.retention_class(&rule.retention_class)]), &rows)
+        card(l.with("rule", &[l.retention_class(&rule.retention_class)]), rows)
     });
     html! { (or_else(cards.collect(), l.text("no_rules"))) p { (l.text("hold_extends")) } }
 }
 
 /// The person's rights, and where to complain.
-pub fn rights(l: Language, facts: &ProcessingFacts) -> Markup {
+pub fn rights(l: Language, facts: &ProcessingFacts) -> Html {
     let rights = [
         l.text("right_access"),
         l.text("right_rectify"),
@@ -112,7 +112,7 @@ pub fn rights(l: Language, facts: &ProcessingFacts) -> Markup {
 }
 
 /// Names the company's supervisory authority. Empty if it has declared none.
-pub(crate) fn authority(l: Language, facts: &ProcessingFacts) -> Markup {
+pub(crate) fn authority(l: Language, facts: &ProcessingFacts) -> Html {
     let name = facts
         .controller
         .as_ref()
@@ -121,7 +121,7 @@ pub(crate) fn authority(l: Language, facts: &ProcessingFacts) -> Markup {
 }
 
 /// What currently applies to the person. Empty if nothing does.
-pub(super) fn status(l: Language, status: &SubjectStatus) -> Markup {
+pub(super) fn status(l: Language, status: &SubjectStatus) -> Html {
     let SubjectStatus {
         decisions,
         restriction,
@@ -144,10 +144,10 @@ pub(super) fn status(l: Language, status: &SubjectStatus) -> Markup {
             li { (l.with("purpose_state", &[inline(&decision.purpose), state])) " (" (l.time(decision.time)) ")." }
         }
     };
-    html! { @if !items.0.is_empty() { ul { (items) } } }
+    html! { @if let Some(items) = non_empty(items) { ul { (items) } } }
 }
 
-fn or_else(cards: Vec<Markup>, if_none: &str) -> Markup {
+fn or_else(cards: Vec<Html>, if_none: &str) -> Html {
     html! {
         @if cards.is_empty() { p { (if_none) } }
         @for each in cards { (each) }

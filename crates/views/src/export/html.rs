@@ -1,11 +1,11 @@
 //! Turns untrusted text into HTML that shows it as text.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::store::ATTACHMENTS;
 use crate::language::Language;
-use crate::page::html::{inline, replace_controls};
+use crate::page::html::{inline, non_empty, replace_controls};
 
 /// The bytes of a file's name that a link encodes.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
@@ -19,12 +19,12 @@ const PASSIVE_EXTENSIONS: [&str; 21] = [
 
 /// Formats text as a paragraph with its own direction and its line breaks. Direction controls are kept,
 /// because their effect ends with the paragraph.
-pub fn block(text: &str) -> Markup {
+pub fn block(text: &str) -> Html {
     html! { @if !text.is_empty() { p class="text" dir="auto" { (replace_controls(text)) } } }
 }
 
 /// Separates items with commas.
-pub(super) fn join(items: impl Iterator<Item = Markup>) -> Markup {
+pub(super) fn join(items: impl Iterator<Item = Html>) -> Html {
     html! {
         @for (index, item) in items.enumerate() {
             @if index > 0 { ", " }
@@ -34,16 +34,16 @@ pub(super) fn join(items: impl Iterator<Item = Markup>) -> Markup {
 }
 
 /// Formats texts within a line, separated by commas.
-pub fn list(texts: &[String]) -> Markup {
+pub fn list(texts: &[String]) -> Html {
     join(texts.iter().map(|text| inline(text)))
 }
 
 /// Formats labels and their values, without those that are empty.
-pub fn details(rows: &[(&str, Markup)]) -> Markup {
+pub fn details<'a>(rows: impl IntoIterator<Item = (&'a str, Html)>) -> Html {
     html! {
         dl {
             @for (label, value) in rows {
-                @if !value.0.is_empty() { dt { (label) } dd { (value) } }
+                @if let Some(value) = non_empty(value) { dt { (label) } dd { (value) } }
             }
         }
         "\n"
@@ -51,12 +51,12 @@ pub fn details(rows: &[(&str, Markup)]) -> Markup {
 }
 
 /// Formats a heading and its [`details`].
-pub(super) fn card(heading: Markup, rows: &[(&str, Markup)]) -> Markup {
+pub(super) fn card<'a>(heading: Html, rows: impl IntoIterator<Item = (&'a str, Html)>) -> Html {
     html! { div class="card" { h3 { (heading) } (details(rows)) } "\n" }
 }
 
 /// Formats the path of a saved attachment, as a link if opening it runs nothing.
-pub(super) fn attachment(l: Language, file: &str) -> Markup {
+pub(super) fn attachment(l: Language, file: &str) -> Html {
     let shown = inline(&format!("{ATTACHMENTS}/{file}"));
     let extension = file
         .rsplit_once('.')

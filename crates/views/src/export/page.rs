@@ -4,13 +4,13 @@
 use std::io::{self, BufWriter, Seek as _, Write};
 
 use eunoe_client::types::{ExportHeader, ExportSummary};
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 use super::facts;
 use super::html::details;
 use super::store::{Store, flushed};
 use crate::language::Language;
-use crate::page::html::{inline, render_head};
+use crate::page::html::{inline, non_empty, render_head};
 
 pub(crate) const STYLE: &str = include_str!("page.css");
 
@@ -48,7 +48,7 @@ pub(super) struct Page<S: Store> {
 }
 
 enum Body<File: Write> {
-    Html(Markup),
+    Html(Html),
     Collected(BufWriter<File>),
 }
 
@@ -61,13 +61,13 @@ impl<S: Store> Page<S> {
     }
 
     /// Appends to a section.
-    pub(super) fn add(&mut self, store: &mut S, section: Section, html: &Markup) -> io::Result<()> {
+    pub(super) fn add(&mut self, store: &mut S, section: Section, html: Html) -> io::Result<()> {
         let slot = &mut self.sections[section as usize];
         if slot.is_none() {
             *slot = Some(BufWriter::new(store.scratch()?));
         }
         slot.as_mut()
-            .map_or(Ok(()), |file| file.write_all(html.0.as_bytes()))
+            .map_or(Ok(()), |file| file.write_all(html.into_string().as_bytes()))
     }
 
     /// Writes the whole page. The elements that enclose a collected section are opened and closed by hand,
@@ -93,21 +93,21 @@ impl<S: Store> Page<S> {
         writeln!(
             out,
             "{}\n<html lang=\"{}\">\n{}\n<body>",
-            DOCTYPE.0,
+            DOCTYPE.into_string(),
             l.tag(),
-            head.0
+            head.into_string()
         )?;
         writeln!(
             out,
             "{}\n{}\n<main>",
-            introduction(l, header, counts).0,
-            contents.0
+            introduction(l, header, counts).into_string(),
+            contents.into_string()
         )?;
         for (number, (title, body)) in sections.into_iter().enumerate() {
             let heading = html! { h2 { (title) } };
-            writeln!(out, "<section id=\"s{number}\">{}", heading.0)?;
+            writeln!(out, "<section id=\"s{number}\">{}", heading.into_string())?;
             match body {
-                Body::Html(html) => out.write_all(html.0.as_bytes())?,
+                Body::Html(html) => out.write_all(html.into_string().as_bytes())?,
                 Body::Collected(collected) => {
                     let mut file = flushed(collected)?;
                     file.rewind()?;
@@ -139,8 +139,10 @@ impl<S: Store> Page<S> {
             (l.text("rights"), facts::rights(l, &known)),
             (l.text("applies"), status),
         ];
-        let fixed = fixed.into_iter().filter(|(_, html)| !html.0.is_empty());
-        let mut sections: Vec<_> = fixed.map(|(title, html)| (title, Body::Html(html))).collect();
+        let mut sections: Vec<_> = fixed
+            .into_iter()
+            .filter_map(|(title, html)| Some((title, Body::Html(non_empty(html)?))))
+            .collect();
         for (title, collected) in titles(l).into_iter().zip(std::mem::take(&mut self.sections)) {
             let none = || Body::Html(html! { p class="note" { (l.text("contains_none")) } });
             sections.push((title, collected.map_or_else(none, Body::Collected)));
@@ -150,7 +152,7 @@ impl<S: Store> Page<S> {
     }
 }
 
-fn introduction(l: Language, header: &ExportHeader, counts: &ExportSummary) -> Markup {
+fn introduction(l: Language, header: &ExportHeader, counts: &ExportSummary) -> Html {
     let scope = if header.portable {
         l.text("copy_portable")
     } else {
@@ -168,12 +170,12 @@ fn introduction(l: Language, header: &ExportHeader, counts: &ExportSummary) -> M
             h1 { (l.text("your_data")) }
             p { (scope) " " (l.text("copy_files")) }
             (l.disclaimer())
-            (details(&rows))
+            (details(rows))
         }
     }
 }
 
-fn omissions(l: Language, header: &ExportHeader, counts: &ExportSummary) -> Markup {
+fn omissions(l: Language, header: &ExportHeader, counts: &ExportSummary) -> Html {
     html! {
         ul {
             @if header.portable { li { (l.text("only_provided")) } }

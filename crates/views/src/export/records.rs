@@ -8,14 +8,14 @@ use eunoe_client::types::{
     Conversation, Data, Message, NoticeShown, Part, Participant, ParticipantKind, PurposeDecision,
     PurposeState, Restriction, RestrictionGround,
 };
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::attachments::{Named, file_of};
 use super::html::{attachment, block, card, details, join, list};
 use crate::language::Language;
 use crate::page::html::inline;
 
-pub(super) fn notice_shown(l: Language, shown: &NoticeShown) -> Markup {
+pub(super) fn notice_shown(l: Language, shown: &NoticeShown) -> Html {
     let NoticeShown {
         notice,
         version,
@@ -26,14 +26,14 @@ pub(super) fn notice_shown(l: Language, shown: &NoticeShown) -> Markup {
         html! { (l.text("notice")) " " (l.with("version", &[inline(notice), html! { (version) }])) };
     card(
         heading,
-        &[
+        [
             (l.text("shown"), l.time(*at)),
             (l.text("purposes"), list(purposes)),
         ],
     )
 }
 
-pub(super) fn decision(l: Language, decision: &PurposeDecision) -> Markup {
+pub(super) fn decision(l: Language, decision: &PurposeDecision) -> Html {
     let PurposeDecision {
         purpose,
         state,
@@ -63,10 +63,10 @@ pub(super) fn decision(l: Language, decision: &PurposeDecision) -> Markup {
         ),
         (l.text("request_number"), inline(case_id)),
     ];
-    card(l.with("purpose_state", &[inline(purpose), state]), &rows)
+    card(l.with("purpose_state", &[inline(purpose), state]), rows)
 }
 
-pub(super) fn restriction(l: Language, restriction: &Restriction) -> Markup {
+pub(super) fn restriction(l: Language, restriction: &Restriction) -> Html {
     let Restriction {
         ground,
         time: at,
@@ -78,10 +78,10 @@ pub(super) fn restriction(l: Language, restriction: &Restriction) -> Markup {
         (l.text("from"), l.time(*at)),
         (l.text("until"), l.time(*lift_time)),
     ];
-    card(html! { (l.text("restriction")) }, &rows)
+    card(html! { (l.text("restriction")) }, rows)
 }
 
-pub(super) fn automated_decision(l: Language, decision: &AutomatedDecision) -> Markup {
+pub(super) fn automated_decision(l: Language, decision: &AutomatedDecision) -> Html {
     let AutomatedDecision {
         purpose,
         outcome,
@@ -93,10 +93,10 @@ pub(super) fn automated_decision(l: Language, decision: &AutomatedDecision) -> M
         (l.text("result"), block(outcome)),
         (l.text("logic"), block(logic)),
     ];
-    card(l.with("decision_for", &[inline(purpose)]), &rows)
+    card(l.with("decision_for", &[inline(purpose)]), rows)
 }
 
-pub(super) fn attribute(l: Language, attribute: &Attribute) -> Markup {
+pub(super) fn attribute(l: Language, attribute: &Attribute) -> Html {
     let Attribute {
         name,
         value,
@@ -111,10 +111,10 @@ pub(super) fn attribute(l: Language, attribute: &Attribute) -> Markup {
         (l.text("purpose"), inline(purpose)),
         (l.text("stored"), l.time(*at)),
     ];
-    card(inline(name), &rows)
+    card(inline(name), rows)
 }
 
-pub(super) fn case(l: Language, case: &Case) -> Markup {
+pub(super) fn case(l: Language, case: &Case) -> Html {
     let Case {
         id,
         kind,
@@ -136,9 +136,9 @@ pub(super) fn case(l: Language, case: &Case) -> Markup {
         time_zone: _,
         extended_late: _,
     } = case;
-    let outcome = html! { (l.text(CaseOutcome::try_from(*outcome).unwrap_or_default().as_str_name())) };
+    let outcome = l.text(CaseOutcome::try_from(*outcome).unwrap_or_default().as_str_name());
     let status = html! {
-        @if outcome.0.is_empty() { (l.text("open")) } @else { (outcome) }
+        @if outcome.is_empty() { (l.text("open")) } @else { (outcome) }
         @if *overdue { (l.text("late")) }
     };
     let rows = [
@@ -156,10 +156,10 @@ pub(super) fn case(l: Language, case: &Case) -> Markup {
         (l.text("reviewer"), inline(reviewer)),
     ];
     let kind = html! { (l.text(CaseKind::try_from(*kind).unwrap_or_default().as_str_name())) };
-    card(l.with("request", &[kind]), &rows)
+    card(l.with("request", &[kind]), rows)
 }
 
-pub(super) fn access(l: Language, access: &Access) -> Markup {
+pub(super) fn access(l: Language, access: &Access) -> Html {
     let Access {
         kind,
         reader,
@@ -209,11 +209,11 @@ pub(super) fn access(l: Language, access: &Access) -> Markup {
             html! { (reads) },
         ),
     ];
-    card(html! { (heading) }, &rows)
+    card(html! { (heading) }, rows)
 }
 
 /// Formats the heading of a conversation. `subject` is the person's reference.
-pub(super) fn conversation(l: Language, number: u64, conversation: &Conversation, subject: &str) -> Markup {
+pub(super) fn conversation(l: Language, number: u64, conversation: &Conversation, subject: &str) -> Html {
     let Conversation {
         id,
         external_ref,
@@ -259,10 +259,10 @@ pub(super) fn conversation(l: Language, number: u64, conversation: &Conversation
         (l.text("purposes"), list(purposes)),
         (l.text("retention_rule"), l.retention_class(retention_class)),
     ];
-    html! { h3 class="conversation" { (l.with("conversation", &[html! { (number) }])) } (details(&rows)) }
+    html! { h3 class="conversation" { (l.with("conversation", &[html! { (number) }])) } (details(rows)) }
 }
 
-fn person(l: Language, participant: &Participant, subject: &str) -> Markup {
+fn person(l: Language, participant: &Participant, subject: &str) -> Html {
     let Participant {
         subject: reference,
         kind,
@@ -282,7 +282,7 @@ fn person(l: Language, participant: &Participant, subject: &str) -> Markup {
     }
 }
 
-pub(super) fn message(l: Language, message: &Message, subject: &str, files: &[Named]) -> Markup {
+pub(super) fn message(l: Language, message: &Message, subject: &str, files: &[Named]) -> Html {
     let Message {
         id,
         time: at,
@@ -332,7 +332,7 @@ pub(super) fn message(l: Language, message: &Message, subject: &str, files: &[Na
     }
 }
 
-fn link_to(l: Language, id: &str) -> Markup {
+fn link_to(l: Language, id: &str) -> Html {
     html! { a href={ "#" (anchor(id)) } { (l.text("earlier_message")) } }
 }
 
@@ -341,7 +341,7 @@ fn anchor(id: &str) -> String {
     format!("m-{digits}")
 }
 
-fn part(l: Language, part: &Part, files: &[Named]) -> Markup {
+fn part(l: Language, part: &Part, files: &[Named]) -> Html {
     let Part {
         content,
         state,
@@ -377,11 +377,11 @@ fn part(l: Language, part: &Part, files: &[Named]) -> Markup {
 }
 
 /// Formats an upload that no message refers to.
-pub(super) fn upload(l: Language, file: &str) -> Markup {
+pub(super) fn upload(l: Language, file: &str) -> Html {
     html! { p { (attachment(l, file)) } "\n" }
 }
 
-fn absent(l: Language, state: i32) -> Markup {
+fn absent(l: Language, state: i32) -> Html {
     let reason = l.text(ContentState::try_from(state).unwrap_or_default().as_str_name());
     html! { p class="note" { (reason) } }
 }

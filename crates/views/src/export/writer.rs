@@ -9,7 +9,7 @@ use eunoe_client::types::export_subject_response::Item;
 use eunoe_client::types::{
     AttachmentPiece, Conversation, ExportHeader, ExportSubjectRequest, ExportSummary, Message,
 };
-use maud::Markup;
+use maud::Html;
 use serde_json::{Value, json};
 
 use super::attachments::Attachments;
@@ -109,37 +109,37 @@ impl<S: Store> Writer<S> {
             }
             Item::NoticeShown(shown) => {
                 self.line("notice_shown", lines::notice_shown(shown))?;
-                self.show(Section::Consents, &records::notice_shown(self.language, shown))
+                self.show(Section::Consents, records::notice_shown(self.language, shown))
             }
             Item::Decision(decision) => {
                 self.line("decision", lines::decision(decision))?;
-                self.show(Section::Consents, &records::decision(self.language, decision))
+                self.show(Section::Consents, records::decision(self.language, decision))
             }
             Item::Restriction(restriction) => {
                 self.line("restriction", lines::restriction(restriction))?;
                 self.show(
                     Section::Consents,
-                    &records::restriction(self.language, restriction),
+                    records::restriction(self.language, restriction),
                 )
             }
             Item::AutomatedDecision(decision) => {
                 self.line("automated_decision", lines::automated_decision(decision))?;
                 self.show(
                     Section::AutomatedDecisions,
-                    &records::automated_decision(self.language, decision),
+                    records::automated_decision(self.language, decision),
                 )
             }
             Item::Attribute(attribute) => {
                 self.line("attribute", lines::attribute(attribute))?;
-                self.show(Section::Attributes, &records::attribute(self.language, attribute))
+                self.show(Section::Attributes, records::attribute(self.language, attribute))
             }
             Item::Case(case) => {
                 self.line("case", lines::case(case))?;
-                self.show(Section::Cases, &records::case(self.language, case))
+                self.show(Section::Cases, records::case(self.language, case))
             }
             Item::Access(access) => {
                 self.line("access", lines::access(access))?;
-                self.show(Section::Accesses, &records::access(self.language, access))
+                self.show(Section::Accesses, records::access(self.language, access))
             }
             Item::Conversation(conversation) => {
                 self.counts.conversations += 1;
@@ -148,7 +148,7 @@ impl<S: Store> Writer<S> {
                 let subject = subject(self.header.as_ref());
                 let shown =
                     records::conversation(self.language, self.counts.conversations, conversation, subject);
-                self.show(Section::Conversations, &shown)
+                self.show(Section::Conversations, shown)
             }
             Item::Message(message) => self.message(message),
             Item::Attachment(piece) => self.piece(piece),
@@ -163,7 +163,7 @@ impl<S: Store> Writer<S> {
         let line = lines::message(&self.conversation, message, files);
         let shown = records::message(self.language, message, subject(self.header.as_ref()), files);
         self.line("message", line)?;
-        self.show(Section::Conversations, &shown)
+        self.show(Section::Conversations, shown)
     }
 
     fn piece(&mut self, piece: &AttachmentPiece) -> io::Result<()> {
@@ -174,7 +174,7 @@ impl<S: Store> Writer<S> {
             "upload",
             lines::attachment(&upload.attachment, Some(upload.file.as_str())),
         )?;
-        self.show(Section::Uploads, &records::upload(self.language, &upload.file))
+        self.show(Section::Uploads, records::upload(self.language, &upload.file))
     }
 
     /// The gaps of the access ledger that the export names.
@@ -207,7 +207,7 @@ impl<S: Store> Writer<S> {
         writeln!(self.data, "{}", json_line(&lines::typed(kind, object)))
     }
 
-    fn show(&mut self, section: Section, html: &Markup) -> io::Result<()> {
+    fn show(&mut self, section: Section, html: Html) -> io::Result<()> {
         self.page.add(&mut self.store, section, html)
     }
 }

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use clap::ValueEnum;
 use eunoe_client::types::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::page::html::inline;
 
@@ -58,7 +58,7 @@ impl Language {
     }
 
     /// Returns a message with these values in its placeholders.
-    pub fn with(self, key: &str, values: &[Markup]) -> Markup {
+    pub fn with(self, key: &str, values: &[Html]) -> Html {
         let mut pieces = self.text(key).split('{');
         html! {
             (pieces.next().unwrap_or_default())
@@ -70,7 +70,7 @@ impl Language {
     }
 
     /// Names the role of a reader in words that a data subject knows.
-    pub fn role(self, role: &str) -> Markup {
+    pub fn role(self, role: &str) -> Html {
         match role {
             "platform" => html! { (self.text("reader_platform")) },
             "agent" => html! { (self.text("reader_agent")) },
@@ -80,7 +80,7 @@ impl Language {
     }
 
     /// Names a retention class. The tenant has named all but the default one.
-    pub(crate) fn retention_class(self, name: &str) -> Markup {
+    pub(crate) fn retention_class(self, name: &str) -> Html {
         match name {
             "default" => html! { (self.text("default_rule")) },
             name => inline(name),
@@ -88,7 +88,7 @@ impl Language {
     }
 
     /// Describes a gap of the access ledger to a person.
-    pub fn gap(self, gap: &eunoe_client::accountability_types::LedgerGap) -> Markup {
+    pub fn gap(self, gap: &eunoe_client::accountability_types::LedgerGap) -> Html {
         match gap.until_time {
             Some(_) => self.with(
                 "reads_gap",
@@ -99,16 +99,16 @@ impl Language {
     }
 
     /// Formats a time to the minute, or nothing if it is not set.
-    pub fn time(self, time: Option<Timestamp>) -> Markup {
+    pub fn time(self, time: Option<Timestamp>) -> Html {
         self.formatted("date", time)
     }
 
     /// Formats only the day of a time, in UTC.
-    pub fn day(self, time: Option<Timestamp>) -> Markup {
+    pub fn day(self, time: Option<Timestamp>) -> Html {
         self.formatted("date_only", time)
     }
 
-    fn formatted(self, key: &str, time: Option<Timestamp>) -> Markup {
+    fn formatted(self, key: &str, time: Option<Timestamp>) -> Html {
         let exact = time
             .map(|time| Timestamp { nanos: 0, ..time }.to_string())
             .unwrap_or_default();
@@ -127,7 +127,7 @@ impl Language {
     }
 
     /// States that a translation is model-written. Empty for English.
-    pub fn disclaimer(self) -> Markup {
+    pub fn disclaimer(self) -> Html {
         html! { @if self != Self::En { p class="note" { (self.text("translated")) } } }
     }
 }
@@ -183,7 +183,9 @@ mod tests {
             Some(Language::Fr)
         );
         assert_eq!(Language::first_of("dev, *"), None);
-        let shown = Language::De.time("2027-03-05T09:30:00Z".parse().ok()).0;
+        let shown = Language::De
+            .time("2027-03-05T09:30:00Z".parse().ok())
+            .into_string();
         assert_eq!(
             shown,
             "<time datetime=\"2027-03-05T09:30:00Z\">5. März 2027, 09:30 UTC</time>"

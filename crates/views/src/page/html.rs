@@ -1,6 +1,6 @@
 //! Formats a report as a printable page without scripts or external assets.
 
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 
 use super::outline::{Block, Outline};
 use super::wording::or_else;
@@ -23,12 +23,18 @@ pub fn inert(text: &str) -> String {
 }
 
 /// Formats text within a line. Characters that could end its isolation or reverse it are replaced.
-pub fn inline(text: &str) -> Markup {
+pub fn inline(text: &str) -> Html {
     html! { @if !text.is_empty() { bdi { (inert(text)) } } }
 }
 
+/// Returns `None` for HTML without any content, so that its label or frame can be left out too.
+pub fn non_empty(html: Html) -> Option<Html> {
+    let escaped = html.into_string();
+    (!escaped.is_empty()).then(|| Html::from_already_escaped(escaped))
+}
+
 /// Returns the head of a page that runs no script and loads nothing. `style` is not escaped.
-pub fn render_head(title: &str, style: &'static str) -> Markup {
+pub fn render_head(title: &str, style: &'static str) -> Html {
     html! {
         head {
             meta charset="utf-8";
@@ -36,7 +42,7 @@ pub fn render_head(title: &str, style: &'static str) -> Markup {
             meta name="referrer" content="no-referrer";
             meta name="viewport" content="width=device-width, initial-scale=1";
             title { (title) }
-            style { (PreEscaped(style)) }
+            style { (Html::from_already_escaped_const(style)) }
         }
     }
 }
@@ -64,7 +70,7 @@ pub fn render(outline: &Outline) -> String {
 }
 
 /// Returns one part of a page.
-pub fn block(block: &Block) -> Markup {
+pub fn block(block: &Block) -> Html {
     match block {
         Block::Heading(text) => html! { h2 { (inert(text)) } },
         Block::Subheading(text) => html! { h3 { (inert(text)) } },
@@ -93,7 +99,7 @@ pub fn block(block: &Block) -> Markup {
     }
 }
 
-fn cell(value: &str) -> Markup {
+fn cell(value: &str) -> Html {
     html! { td { (inert(&or_else(value, "none"))) } }
 }
 
@@ -109,6 +115,13 @@ mod tests {
         let page = render(&outline);
         assert!(page.contains("<td>none</td>"), "{page}");
         assert!(page.contains("<p>None recorded.</p>") && !page.contains("Column"));
+    }
+
+    #[test]
+    fn only_empty_html_is_left_out_and_the_rest_is_escaped_once() {
+        assert!(non_empty(inline("")).is_none());
+        let kept = non_empty(inline("<a>")).map(Html::into_string);
+        assert_eq!(kept.as_deref(), Some("<bdi>&lt;a&gt;</bdi>"));
     }
 
     #[test]

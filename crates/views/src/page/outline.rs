@@ -1,6 +1,6 @@
 //! The content of a report. Texts stay unescaped here, so that each output form escapes them in one place.
 
-use maud::Markup;
+use maud::Html;
 
 /// A part of a report.
 pub enum Block {
@@ -19,7 +19,7 @@ pub enum Block {
     /// Text that keeps its line breaks, such as a draft.
     Verbatim(String),
     /// An SVG picture, which a terminal omits.
-    Figure(Markup),
+    Figure(Html),
     /// Starts a new page in print.
     PageBreak,
 }

@@ -1,7 +1,7 @@
 //! A box of the data-flow map. SVG does not wrap text and the viewer chooses the font, so lines are broken
 //! by generous estimates of their width. All lengths are in pixels.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::page::html::inert;
 
@@ -24,12 +24,12 @@ pub(super) enum Shape {
 
 impl Shape {
     /// Draws the outline with its top left corner at the origin.
-    pub(super) fn outline(self, width: u32, height: u32) -> Markup {
+    pub(super) fn outline(self, width: u32, height: u32) -> Html {
         let right = width.saturating_sub(8);
         let bottom = height.saturating_sub(8);
         let cut = format!("M8 0H{right}L{width} 8V{bottom}L{right} {height}H8L0 {bottom}V8Z");
         match self {
-            Self::Bare => Markup::default(),
+            Self::Bare => Html::default(),
             Self::Plain => html! { rect width=(width) height=(height) fill="#f3f5f8" stroke=(INK) {} },
             Self::Cluster => html! {
                 rect width=(width) height=(height) fill="#e4eefc" stroke="#17509e" stroke-width="2" {}
@@ -95,7 +95,7 @@ impl Card {
     }
 
     /// Draws the box. `height` is at least that of the text.
-    pub(super) fn draw(&self, left: u32, top: u32, height: u32) -> Markup {
+    pub(super) fn draw(&self, left: u32, top: u32, height: u32) -> Html {
         let baselines = (0_u32..).map(|row| PADDING + FONT_SIZE + row * LINE_HEIGHT);
         let lines: Vec<_> = self.lines.iter().zip(baselines).collect();
         html! {

@@ -3,7 +3,7 @@
 
 use eunoe_client::accountability_types::{Disclosure, ReaderGroup, RecordOfProcessing};
 use eunoe_client::types::Purpose;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::card::{Card, FONT_SIZE, INK, Shape};
 use super::flows::subjects;
@@ -92,7 +92,7 @@ pub(super) fn standalone(record: &RecordOfProcessing) -> String {
 }
 
 /// Returns the map as pictures that each fit a printed page.
-pub(super) fn sheets(record: &RecordOfProcessing) -> Vec<Markup> {
+pub(super) fn sheets(record: &RecordOfProcessing) -> Vec<Html> {
     let sheets = lay_out(record, SHEET_HEIGHT);
     let count = sheets.len();
     let draw = |(index, sheet): (usize, &Sheet)| {
@@ -236,7 +236,7 @@ impl Sheet {
     }
 
     /// Returns the boxes and arrows of the columns, which start at `top`.
-    fn columns(&self, top: u32) -> Vec<Markup> {
+    fn columns(&self, top: u32) -> Vec<Html> {
         let mut parts = vec![self.cluster.draw(STORAGE.left, top, self.height())];
         let mut group_top = top;
         for group in &self.groups {
@@ -284,7 +284,7 @@ impl Sheet {
         text
     }
 
-    fn draw(&self, record: &RecordOfProcessing, caption: Option<&Card>) -> Markup {
+    fn draw(&self, record: &RecordOfProcessing, caption: Option<&Card>) -> Html {
         let titles_top = caption.map_or(0, Card::height);
         let legend_top = titles_top + TITLES_HEIGHT + self.height() + 2 * GAP;
         let height = legend_top + 3 * LEGEND_ROW_HEIGHT;
@@ -308,7 +308,7 @@ impl Sheet {
     }
 }
 
-fn arrow(from: u32, to: u32, y: u32) -> Markup {
+fn arrow(from: u32, to: u32, y: u32) -> Html {
     let neck = to - 9;
     html! {
         path d=(format!("M{from} {y}H{neck}")) stroke=(INK) stroke-width="1.5" {}
@@ -316,7 +316,7 @@ fn arrow(from: u32, to: u32, y: u32) -> Markup {
     }
 }
 
-fn legend(top: u32) -> Vec<Markup> {
+fn legend(top: u32) -> Vec<Html> {
     let label = |text: &str, left: u32, top: u32| {
         let card = Card::new(Shape::Bare, 370).plain(text);
         card.draw(left + 46, top, LEGEND_ROW_HEIGHT)

@@ -4,7 +4,7 @@ use eunoe_client::types::{
     Case, ConfirmIdentityRequest, IdentityMethod, RestrictSubjectRequest, RestrictionGround,
     SetFileNumberRequest,
 };
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::state::named_subject;
 use crate::forms::{button, choose, field, folded, form, hidden, primary};
@@ -16,7 +16,7 @@ pub(super) fn to_case(id: &str) -> Reply {
     Reply::Redirect(format!("case?id={id}"))
 }
 
-pub(super) fn file_number_field(value: &str) -> Markup {
+pub(super) fn file_number_field(value: &str) -> Html {
     field(
         "Your file number, without a name (optional)",
         "file",
@@ -26,7 +26,7 @@ pub(super) fn file_number_field(value: &str) -> Markup {
     )
 }
 
-pub(super) fn file_number_form(visit: &Visit, case: &Case) -> Markup {
+pub(super) fn file_number_form(visit: &Visit, case: &Case) -> Html {
     let content = html! {
         p.soft { "After an erasure, only this number links the case to your own records." }
         (hidden("id", &case.id)) (file_number_field(&case.file_number)) (button("Save the file number"))
@@ -45,7 +45,7 @@ pub(crate) async fn set_file_number(visit: &Visit) -> Result<Reply, Problem> {
     Ok(to_case(id))
 }
 
-pub(super) fn identity_form(visit: &Visit, id: &str) -> Markup {
+pub(super) fn identity_form(visit: &Visit, id: &str) -> Html {
     let methods = [
         (IdentityMethod::Reply, "They replied from their address"),
         (IdentityMethod::SignIn, "They asked while signed in"),
@@ -69,7 +69,7 @@ pub(crate) async fn confirm_identity(visit: &Visit) -> Result<Reply, Problem> {
     Ok(to_case(id))
 }
 
-pub(super) fn restrict_form(visit: &Visit, id: &str) -> Markup {
+pub(super) fn restrict_form(visit: &Visit, id: &str) -> Html {
     let grounds = [
         (RestrictionGround::Accuracy, "They contest its accuracy"),
         (RestrictionGround::Unlawful, "The processing is unlawful"),

@@ -1,7 +1,7 @@
 //! Closes a case, or extends its deadline.
 
 use eunoe_client::types::{CaseKind, CaseOutcome, CloseCaseRequest, ExtendCaseRequest};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::actions::to_case;
 use super::next::Work;
@@ -17,7 +17,7 @@ const OUTCOMES: [(CaseOutcome, &str); 3] = [
     (CaseOutcome::Withdrawn, "Withdrawn by the person"),
 ];
 
-pub(super) fn close_form(visit: &Visit, state: &State) -> Markup {
+pub(super) fn close_form(visit: &Visit, state: &State) -> Html {
     let case = &state.case;
     let id = hidden("id", &case.id);
     let undone = state.undone_work();

@@ -2,7 +2,7 @@
 
 use eunoe_client::erasure_types::{ErasureReason, RequestErasureRequest, Target};
 use eunoe_views::page::wording::{counted, listed};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::actions::to_case;
 use super::state::{State, named_case};
@@ -12,7 +12,7 @@ use crate::reply::Reply;
 use crate::visit::{TICKET_LIFETIME, Ticket, Visit};
 use crate::widgets::{card, code, text};
 
-pub(crate) async fn preview(visit: &Visit) -> Result<Markup, Problem> {
+pub(crate) async fn preview(visit: &Visit) -> Result<Html, Problem> {
     let state = State::read(visit, &visit.client().await?).await?;
     let person = state
         .person

@@ -1,7 +1,7 @@
 //! Creates the link to a person's privacy page.
 
 use eunoe_client::types::CreatePrivacyLinkRequest;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::state::named_subject;
 use crate::forms::{self, button, form, hidden, select};
@@ -9,7 +9,7 @@ use crate::problem::{Problem, ask};
 use crate::visit::Visit;
 use crate::widgets::{card, time};
 
-pub(super) fn link_form(visit: &Visit, id: &str) -> Markup {
+pub(super) fn link_form(visit: &Visit, id: &str) -> Html {
     let lifetimes = [(86_400, "A day"), (3_600, "An hour"), (259_200, "Three days")];
     form(
         visit,
@@ -21,7 +21,7 @@ pub(super) fn link_form(visit: &Visit, id: &str) -> Markup {
     )
 }
 
-pub(crate) async fn create(visit: &Visit) -> Result<Markup, Problem> {
+pub(crate) async fn create(visit: &Visit) -> Result<Html, Problem> {
     let client = visit.client().await?;
     let (case, subject) = named_subject(visit, &client).await?;
     let request = CreatePrivacyLinkRequest {

@@ -18,7 +18,7 @@ use eunoe_client::Client;
 use eunoe_client::erasure_types::ErasureState;
 use eunoe_client::types::{Case, CaseKind, CaseStep, CaseStepKind, Timestamp};
 use eunoe_views::confirmation::Progress;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{cases, erasure, person};
 use crate::forms::{self, action_link, button, folded, form, hidden, primary, refresh};
@@ -77,7 +77,7 @@ fn title(kind: CaseKind) -> &'static str {
 struct StepCard {
     step: Step,
     title: &'static str,
-    content: Markup,
+    content: Html,
 }
 
 /// Returns the cards of the steps that are possible now.
@@ -115,7 +115,7 @@ fn step_cards(visit: &Visit, state: &State, progress: Option<&Progress>) -> Vec<
     cards
 }
 
-async fn erasure_of(visit: &Visit, client: &Client, case: &Case, progress: &Progress) -> Markup {
+async fn erasure_of(visit: &Visit, client: &Client, case: &Case, progress: &Progress) -> Html {
     match progress {
         Progress::Started(started, _) => {
             let ticket = kept_ticket(visit, case, started);
@@ -145,7 +145,7 @@ async fn erasure_of(visit: &Visit, client: &Client, case: &Case, progress: &Prog
     }
 }
 
-fn request(state: &State) -> Markup {
+fn request(state: &State) -> Html {
     let case = &state.case;
     let (right, article) = cases::right(case.kind());
     let mut rows = vec![
@@ -175,7 +175,7 @@ fn request(state: &State) -> Markup {
     facts(rows)
 }
 
-fn answer(visit: &Visit, state: &State, progress: Option<&Progress>) -> Markup {
+fn answer(visit: &Visit, state: &State, progress: Option<&Progress>) -> Html {
     let fields = html! { (hidden("id", &state.case.id)) (forms::language()) };
     html! {
         p {
@@ -202,7 +202,7 @@ fn answer(visit: &Visit, state: &State, progress: Option<&Progress>) -> Markup {
     }
 }
 
-fn erase_link(visit: &Visit, id: &str) -> Markup {
+fn erase_link(visit: &Visit, id: &str) -> Html {
     html! {
         p.soft { "The next page shows what this covers. Download the export first if the person wants a copy." }
         p.actions { (action_link(visit, "erase", id, "Erase…")) }
@@ -210,7 +210,7 @@ fn erase_link(visit: &Visit, id: &str) -> Markup {
 }
 
 /// A person often asks for more than one thing, so every case offers what is not its next step.
-fn other_actions(visit: &Visit, case: &Case, next: Step) -> Markup {
+fn other_actions(visit: &Visit, case: &Case, next: Step) -> Html {
     let article = if case.kind() == CaseKind::Portability {
         "what the person provided (Art. 20)"
     } else {
@@ -228,7 +228,7 @@ fn other_actions(visit: &Visit, case: &Case, next: Step) -> Markup {
     }
 }
 
-fn step(step: &CaseStep) -> [Markup; 3] {
+fn step(step: &CaseStep) -> [Html; 3] {
     let method = words(short(step.identity_method().as_str_name(), "IDENTITY_METHOD_"));
     [
         time(step.time),

@@ -5,7 +5,7 @@ use std::time::SystemTime;
 use eunoe_client::types::{
     CaseKind, DescribeSubjectResponse, ObjectToPurposeRequest, OpenCaseRequest, RequestReviewRequest,
 };
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::actions::{file_number_field, to_case};
 use crate::forms::{area, button, choose, choose_name, day, field, folded, form, once, person, primary};
@@ -16,7 +16,7 @@ use crate::visit::Visit;
 
 const NOTE: &str = "Note, which is erased with the person and is part of their export";
 
-pub(crate) fn open_form(visit: &Visit, subject: &str) -> Markup {
+pub(crate) fn open_form(visit: &Visit, subject: &str) -> Html {
     let kinds = [
         (CaseKind::Erasure, "Erasure, with or without a copy"),
         (CaseKind::Access, "A copy of their data"),
@@ -54,7 +54,7 @@ pub(crate) async fn open(visit: &Visit) -> Result<Reply, Problem> {
 }
 
 /// Offers the requests that have an effect as soon as they are recorded, as far as the policy gives cause for them.
-pub(crate) fn further_forms(visit: &Visit, described: &DescribeSubjectResponse) -> Markup {
+pub(crate) fn further_forms(visit: &Visit, described: &DescribeSubjectResponse) -> Html {
     let purposes = Vec::from_iter(described.facts.iter().flat_map(|facts| &facts.purposes));
     let objectionable = purposes.iter().filter(|purpose| purpose.admits_objection());
     let objectionable = Vec::from_iter(objectionable.map(|purpose| purpose.name.clone()));

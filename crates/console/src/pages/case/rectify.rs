@@ -1,7 +1,7 @@
 //! Corrects a person's data. A DPO sees no content, so they replace attributes, and the platform corrects messages.
 
 use eunoe_client::types::{DescribeSubjectResponse, RectifyAttributeRequest};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::actions::to_case;
 use super::state::named_subject;
@@ -10,7 +10,7 @@ use crate::problem::{Problem, ask};
 use crate::reply::Reply;
 use crate::visit::Visit;
 
-pub(super) fn forms(visit: &Visit, id: &str, person: &DescribeSubjectResponse) -> Markup {
+pub(super) fn forms(visit: &Visit, id: &str, person: &DescribeSubjectResponse) -> Html {
     let stored = person.stored.clone().unwrap_or_default();
     let correct = html! {
         (hidden("id", id)) (choose_name("Attribute", "name", &stored.attributes))

@@ -1,7 +1,7 @@
 //! Small graphs of the last hour, from the samples that a node keeps.
 
 use eunoe_client::cluster_types::{GetLoadHistoryResponse, LoadSample};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const WIDTH: f64 = 240.0;
 const HEIGHT: f64 = 56.0;
@@ -51,7 +51,7 @@ const GRAPHS: [Graph; 4] = [
     },
 ];
 
-pub(super) fn all(history: &GetLoadHistoryResponse) -> Markup {
+pub(super) fn all(history: &GetLoadHistoryResponse) -> Html {
     html! {
         @if history.samples.is_empty() {
             p.empty { "The node that responded has only just started, and has no sample yet." }
@@ -62,7 +62,7 @@ pub(super) fn all(history: &GetLoadHistoryResponse) -> Markup {
 }
 
 impl Graph {
-    fn figure(&self, history: &GetLoadHistoryResponse) -> Markup {
+    fn figure(&self, history: &GetLoadHistoryResponse) -> Html {
         let latest = history.samples.last().and_then(self.value);
         let highest = history.samples.iter().filter_map(self.value).reduce(f64::max);
         let top = highest.unwrap_or_default().max(self.least_top);

@@ -2,11 +2,11 @@
 
 use eunoe_client::cluster_types::{Node, NodeLoad};
 use indicatif::BinaryBytes;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::widgets::{Tone, aside, badge, card, table, text};
 
-pub(super) fn load(nodes: &[&Node]) -> Markup {
+pub(super) fn load(nodes: &[&Node]) -> Html {
     let rows = nodes.iter().filter_map(|node| Some(row(node.id, &node.load?)));
     let columns = ["Node", "Calls", "Latency", "Log writes", "Disk"];
     card(
@@ -18,7 +18,7 @@ pub(super) fn load(nodes: &[&Node]) -> Markup {
     )
 }
 
-fn row(id: u64, load: &NodeLoad) -> [Markup; 5] {
+fn row(id: u64, load: &NodeLoad) -> [Html; 5] {
     let ms = |us: u64| format!("{:.1} ms", us as f64 / 1_000.0);
     [
         html! { strong { "Node " (id) } },

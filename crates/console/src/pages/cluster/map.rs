@@ -6,7 +6,7 @@ use std::f64::consts::{PI, SQRT_2};
 use eunoe_client::cluster_types::{GetStatusResponse, Link, Node};
 use eunoe_views::page::html::inert;
 use eunoe_views::page::wording::counted;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::condition;
 use crate::forms::folded;
@@ -98,7 +98,7 @@ fn site_height(nodes: usize) -> f64 {
     lines as f64 * LINE_HEIGHT + 2.0 * PADDING
 }
 
-pub(super) fn drawing(status: &GetStatusResponse, nodes: &[&Node]) -> Markup {
+pub(super) fn drawing(status: &GetStatusResponse, nodes: &[&Node]) -> Html {
     let mut by_site = BTreeMap::<&str, Vec<&Node>>::new();
     for node in nodes {
         by_site.entry(&node.site).or_default().push(node);
@@ -147,11 +147,11 @@ fn extent(centres: impl Iterator<Item = f64> + Clone, size: f64) -> (f64, f64) {
     (first - (size + PADDING) / 2.0, last - first + size + PADDING)
 }
 
-fn line(from: Point, to: Point, route: &Route) -> Markup {
+fn line(from: Point, to: Point, route: &Route) -> Html {
     html! { line class=(route.described().0.class()) x1=(from.x) y1=(from.y) x2=(to.x) y2=(to.y) {} }
 }
 
-fn label(from: Point, to: Point, route: &Route, sites: usize) -> Markup {
+fn label(from: Point, to: Point, route: &Route, sites: usize) -> Html {
     // From four sites on, lines cross in their middle.
     let share = if sites > 3 { 0.42 } else { 0.5 };
     let x = (from.x + (to.x - from.x) * share).round();
@@ -165,7 +165,7 @@ fn label(from: Point, to: Point, route: &Route, sites: usize) -> Markup {
     }
 }
 
-fn site_box(site: &Site<'_>, status: &GetStatusResponse) -> Markup {
+fn site_box(site: &Site<'_>, status: &GetStatusResponse) -> Html {
     let mut lines = Vec::from_iter(site.nodes.iter().map(|node| node_line(node, status)));
     if site.nodes.len() > 1 {
         let (tone, label) = Route::between(&status.links, &site.nodes, &site.nodes).described();
@@ -203,7 +203,7 @@ fn node_line(node: &Node, status: &GetStatusResponse) -> (Tone, String) {
     (tone, line)
 }
 
-fn shortened(line: &str) -> Markup {
+fn shortened(line: &str) -> Html {
     let kept = String::from_iter(line.chars().take(LINE_CHARS_MAX));
     html! { (inert(&kept)) @if kept.len() < line.len() { "…" } }
 }

@@ -19,7 +19,7 @@ use eunoe_views::page::country;
 use eunoe_views::page::wording::{capitalized, or_else, timestamp};
 use eunoe_views::ropa::terms::placement;
 use indicatif::BinaryBytes;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::forms::refresh;
 use crate::problem::{Problem, ask};
@@ -28,7 +28,7 @@ use crate::widgets::{Tone, aside, badge, card, code, facts, ids, sentence, table
 /// The number of backup sets of each kind that the page lists.
 const SETS_MAX: usize = 5;
 
-pub(crate) async fn page(global: &Global) -> Result<Markup, Problem> {
+pub(crate) async fn page(global: &Global) -> Result<Html, Problem> {
     let client = ask(operator_client(global, None)).await?;
     let cluster = client.cluster();
     let (status, findings, history, listed) = tokio::join!(
@@ -115,7 +115,7 @@ fn condition(node: &Node) -> (Tone, String) {
     (tone, label.to_owned())
 }
 
-fn node_row(node: &Node) -> [Markup; 5] {
+fn node_row(node: &Node) -> [Html; 5] {
     let (tone, label) = condition(node);
     let share = match node.share_kept {
         Some(true) => badge(Tone::Good, "Held"),
@@ -140,7 +140,7 @@ fn node_row(node: &Node) -> [Markup; 5] {
     ]
 }
 
-fn shares(status: &GetStatusResponse) -> Markup {
+fn shares(status: &GetStatusResponse) -> Html {
     let Some(root) = &status.root else {
         return html! { p.empty { "The cluster has no root key yet." } };
     };
@@ -154,7 +154,7 @@ fn shares(status: &GetStatusResponse) -> Markup {
     }
 }
 
-fn group_row(group: &Group, status: &GetStatusResponse) -> [Markup; 7] {
+fn group_row(group: &Group, status: &GetStatusResponse) -> [Html; 7] {
     let leader = match group.leader {
         _ if !has_quorum(group, status) => badge(Tone::Bad, "No quorum"),
         Some(id) => text(&format!("Node {id}")),
@@ -174,7 +174,7 @@ fn group_row(group: &Group, status: &GetStatusResponse) -> [Markup; 7] {
     ]
 }
 
-fn backups(status: &GetStatusResponse, listed: Result<ListBackupsResponse, Problem>) -> Markup {
+fn backups(status: &GetStatusResponse, listed: Result<ListBackupsResponse, Problem>) -> Html {
     let Some(export) = &status.backups else {
         let line = "This cluster does not use backups. Add a `[backup]` section to the nodes' configuration";
         return html! { p.empty { (sentence(line)) } };
@@ -189,7 +189,7 @@ fn backups(status: &GetStatusResponse, listed: Result<ListBackupsResponse, Probl
     }
 }
 
-fn sets(listed: &ListBackupsResponse) -> Markup {
+fn sets(listed: &ListBackupsResponse) -> Html {
     let kinds = listed.sets.chunk_by(|one, next| one.kind == next.kind);
     let newest = Vec::from_iter(kinds.flat_map(|sets| sets.iter().take(SETS_MAX)).map(set_row));
     let more = (newest.len() < listed.sets.len()).then_some(listed.sets.len());
@@ -207,7 +207,7 @@ fn sets(listed: &ListBackupsResponse) -> Markup {
     }
 }
 
-fn set_row(set: &BackupSet) -> [Markup; 4] {
+fn set_row(set: &BackupSet) -> [Html; 4] {
     let (saved, size) = match set.complete {
         true => (
             time(Some(timestamp(set.created_ms))),
@@ -223,7 +223,7 @@ fn set_row(set: &BackupSet) -> [Markup; 4] {
     ]
 }
 
-fn about(status: &GetStatusResponse) -> Markup {
+fn about(status: &GetStatusResponse) -> Html {
     let version = format!(
         "{} (cluster version {})",
         status.program_version, status.cluster_version
@@ -264,7 +264,8 @@ mod tests {
                 survival,
                 ..Default::default()
             };
-            assert!(group_row(&group, &status)[1].0.contains(shown));
+            let cell = group_row(&group, &status)[1].clone().into_string();
+            assert!(cell.contains(shown), "{cell}");
         }
     }
 }

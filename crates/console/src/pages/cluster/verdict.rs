@@ -4,7 +4,7 @@
 use eunoe_client::accountability_types::{Finding, Severity};
 use eunoe_client::cluster_types::GetStatusResponse;
 use eunoe_views::page::wording::counted;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::has_quorum;
 use crate::problem::Problem;
@@ -54,7 +54,7 @@ fn verdict<'a>(status: &GetStatusResponse, findings: &'a [Finding]) -> Verdict<'
     }
 }
 
-pub(super) fn banner(status: &GetStatusResponse, findings: Result<Vec<Finding>, Problem>) -> Markup {
+pub(super) fn banner(status: &GetStatusResponse, findings: Result<Vec<Finding>, Problem>) -> Html {
     let findings = match findings {
         Ok(findings) => findings,
         Err(problem) => return problem.notice(),
