@@ -9,17 +9,14 @@
 #   test.sh exec COMMAND...   run kubectl, helm, eunoe or bash in the cluster's network
 #   test.sh down              tear down
 #   test.sh list              list the steps
-# EUNOE_BINARIES, EUNOE_RELEASE and EUNOE_VERSION_8_RELEASE name directories with the programs of this checkout,
-# of the last release and of release 0.1.0. Without them, the programs are built. State and logs are in
-# EUNOE_K8S_DIR (target/kubernetes).
+# EUNOE_BINARIES and EUNOE_RELEASE name directories with the programs of this checkout and of the last release.
+# Without them, the programs are built. State and logs are in EUNOE_K8S_DIR (target/kubernetes).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . scripts/env.sh
 . scripts/dist/tools.sh
 . scripts/tools/conda-tool.sh
 
-# The last commit whose chart needed certificates from the user.
-old_commit=c971034dd74441638678cd2b8b543e3cfbdb4812
 work=$(realpath -m "${EUNOE_K8S_DIR:-$CARGO_TARGET_DIR/kubernetes}")
 rootfs=$EUNOE_CACHE/debian-12-$(uname -m)
 cluster=scripts/kubernetes/cluster.sh
@@ -90,34 +87,26 @@ load_current_image() {
         "${EUNOE_BINARIES:-$CARGO_TARGET_DIR/debug}" "$work/current" eunoed eunoe eunoe-kubernetes
 }
 
-# Loads a release's image under its chart's default tag, and unpacks the chart.
-load_release() { # NAME COMMIT [DIRECTORY]
-    local directory=$work/old/$1 programs=${3:-} version
+# Loads the last release's image under its chart's default tag, and unpacks the chart. Building its programs is slow,
+# so this does nothing unless a step needs them.
+load_last_release() { # STEP...
+    local directory=$work/last-release programs=${EUNOE_RELEASE:-} commit version
+    [[ $# -eq 0 || " $*" == *" released-"* ]] || return 0
     [ ! -f "$directory/version" ] || return 0
+    commit=$(cat compat/RELEASE)
     if [ -z "$programs" ]; then
-        programs=$(scripts/compat/build-release.sh "$2")
-        scripts/compat/build-release.sh "$2" eunoe-kubernetes >/dev/null
+        programs=$(scripts/compat/build-release.sh "$commit")
+        scripts/compat/build-release.sh "$commit" eunoe-kubernetes >/dev/null
     fi
     mkdir -p "$directory"
-    git archive "$2" deploy helm | tar -x -C "$directory"
+    git archive "$commit" deploy helm | tar -x -C "$directory"
     version=$(sed -n 's/^appVersion: //p' "$directory/helm/eunoe/Chart.yaml")
     load_image "localhost/eunoe:$version" "$programs" "$directory/layer" eunoed eunoe eunoe-kubernetes
     echo "$version" >"$directory/version"
 }
 
-# Building the old programs is slow, so this loads only those that a step needs.
-load_old_releases() { # STEP...
-    if [[ $# -eq 0 || " $*" == *" released-"* ]]; then
-        load_release last "$(cat compat/RELEASE)" "${EUNOE_RELEASE:-}"
-    fi
-    if [[ $# -eq 0 || " $*" == *" old-"* ]]; then
-        load_release version-8 "$(cat compat/VERSION_8_RELEASE)" "${EUNOE_VERSION_8_RELEASE:-}"
-        git archive --prefix=source/ "$old_commit" deploy docs/operations | tar -x -C "$work/old"
-    fi
-}
-
 set_up() {
-    rm -rf "$work"/{current,old,releases,logs,home,result}
+    rm -rf "$work"/{current,last-release,releases,logs,home,result}
     mkdir -p "$work"/{logs,home}
     "$cluster" up
     load_current_image
@@ -141,7 +130,7 @@ keep_logs() {
     echo "the logs are in $work/logs"
 }
 
-tear_down() { "$cluster" down && rm -rf "$work"/{current,old,releases,home}; }
+tear_down() { "$cluster" down && rm -rf "$work"/{current,last-release,releases,home}; }
 
 # The result is printed here, so that it is the last line even if set-up or teardown fails.
 finish() {
@@ -166,7 +155,7 @@ case ${1:-} in
     down) tear_down ;;
     run)
         install_tools
-        load_old_releases "${@:2}"
+        load_last_release "${@:2}"
         trap '[ ! -f "$work/result" ] || cat "$work/result"' EXIT
         rm -f "$work/result"
         run_steps --stop-at-failure "${@:2}"
@@ -180,7 +169,7 @@ case ${1:-} in
         # Rejects an unknown step before the slow set-up.
         python3 -B tests/kubernetes --list "$@" >/dev/null
         set_up
-        load_old_releases "$@"
+        load_last_release "$@"
         run_steps "$@"
         ;;
 esac

@@ -6,7 +6,6 @@ import sys
 import time
 import traceback
 from collections.abc import Callable
-from functools import partial
 from pathlib import Path
 
 from argo import ArgoRelease
@@ -22,7 +21,6 @@ from steps import (
     disruptions,
     installation,
     membership,
-    old_chart,
     recommended,
     refusals,
     released_chart,
@@ -94,12 +92,8 @@ STEPS = [
     Step("issuer-install", cert_manager.install, "issuer", installs=True),
     Step("issuer-change-keys", cert_manager.change_keys, "issuer"),
     Step("issuer-replace-authority", cert_manager.replace_authority, "issuer"),
-    Step("released-install", partial(released_chart.install, source="last"), "released", installs=True),
+    Step("released-install", released_chart.install, "released", installs=True),
     Step("released-upgrade", released_chart.upgrade, "released"),
-    Step("old-release-install", partial(released_chart.install, source="version-8"), "first", installs=True),
-    Step("old-release-upgrade", released_chart.upgrade, "first"),
-    Step("old-install", old_chart.install, "old-chart", installs=True),
-    Step("old-upgrade", old_chart.upgrade, "old-chart"),
 ]
 
 

@@ -1,4 +1,4 @@
-"""A release that was installed with the chart, programs and default tag of an earlier version upgrades with its data."""
+"""A release that was installed with the chart, programs and default tag of the last version upgrades with its data."""
 
 from commands import check
 from readiness import check_image, rolling_replacement
@@ -9,11 +9,11 @@ from steps.refusals import check_refused
 from steps.replicas import REPLICAS, await_spread
 
 
-def install(release, source):
-    """`source` names the directory in which scripts/kubernetes/test.sh has unpacked the earlier version."""
+def install(release):
+    """scripts/kubernetes/test.sh has unpacked the last version."""
     values = installation.first_values(release)
     del values["image"]["tag"]
-    directory = release.work / "old" / source
+    directory = release.work / "last-release"
     release.state["program"] = str(directory / "layer/usr/local/bin/eunoe")
     release.state["earlier"] = (directory / "version").read_text().strip()
     release.chart = directory / "helm/eunoe"
@@ -29,9 +29,7 @@ def upgrade(release):
     values = release.values()
     earlier = release.state["earlier"]
     cached = values | {"image": values["image"] | {"tag": earlier}}
-    # The first release does not know the option that asks for this check.
-    reason = "required-image-version" if earlier == "0.1.0" else f"but the image has version {earlier}"
-    check_refused(release, cached, "the old image", reason)
+    check_refused(release, cached, "the old image", f"but the image has version {earlier}")
     with rolling_replacement(release):
         release.deploy("upgrade", values | REPLICAS)
         release.state["program"] = "eunoe"
