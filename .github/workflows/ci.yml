@@ -17,7 +17,7 @@ jobs:
     runs-on: ${{ vars.EUNOE_RUNNER || 'ubuntu-24.04' }}
     timeout-minutes: 240
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # The compatibility checks build earlier releases.
           fetch-depth: 0
