@@ -9,7 +9,7 @@ conda_tool() {
     [ ! -x "$prefix/bin/$program" ] || return 0
     # Install under a temporary name, so that a failed download does not look like a complete one.
     rm -rf "$prefix" "$prefix.tmp"
-    python_tool python3 0.28.0 py-rattler
+    python_tool python3 0.30.2 py-rattler
     "$venv/bin/python3" - "$prefix.tmp" "$version" "${@:3}" <<'PY'
 import asyncio, os, sys
 import rattler

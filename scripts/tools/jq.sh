@@ -4,5 +4,5 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 . scripts/env.sh
 . scripts/tools/conda-tool.sh
-conda_tool jq 1.8.1 jq >&2
+conda_tool jq 1.8.2 jq >&2
 echo "$prefix/bin"
