@@ -7,5 +7,5 @@ cd "$(dirname "$0")/../.."
 # The program's shebang names the temporary directory in which the environment was created.
 name_python() { sed -i "1s|.*|#!$venv/bin/python3|" bin/moto_server; }
 # Keep this version equal to the one in crates/backup/tests/it/s3.rs.
-python_tool moto_server 5.2.5 'moto[server]' name_python
+python_tool moto_server 5.2.7 'moto[server]' name_python
 exec "$venv/bin/moto_server" "$@"
