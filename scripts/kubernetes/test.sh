@@ -18,7 +18,7 @@ cd "$(dirname "$0")/../.."
 . scripts/tools/conda-tool.sh
 
 work=$(realpath -m "${EUNOE_K8S_DIR:-$CARGO_TARGET_DIR/kubernetes}")
-rootfs=$EUNOE_CACHE/debian-12-$(uname -m)
+rootfs=$EUNOE_CACHE/debian-13-$(uname -m)
 cluster=scripts/kubernetes/cluster.sh
 export K8S_DIR=$work/cluster
 # One machine per country, so that a node's site determines its machine (SITES in tests/kubernetes/release.py).
@@ -60,7 +60,7 @@ make_rootfs() {
     echo "creating a Debian root file system"
     # Use a temporary name, so that a failed download does not look like a complete one.
     rm -rf --one-file-system "$rootfs.tmp"
-    debootstrap --variant=minbase --include=ca-certificates,libstdc++6 bookworm "$rootfs.tmp" >/dev/null
+    debootstrap --variant=minbase --include=ca-certificates,libstdc++6 trixie "$rootfs.tmp" >/dev/null
     rm -rf "$rootfs.tmp"/var/{cache/apt/archives/*.deb,lib/apt/lists/*} "$rootfs.tmp"/usr/share/{doc,locale,man,info}
     mv "$rootfs.tmp" "$rootfs"
 }
