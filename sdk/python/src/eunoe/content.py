@@ -83,12 +83,6 @@ def text_of(stored: types.Message) -> str:
     return "\n".join(part.text for part in stored.parts if part.text)
 
 
-# Names of release 0.3.0.
-name_of = _arguments.conversation_name
-parts_of = _arguments.parts
-strings = _arguments.strings
-
-
 def consent_method(method: types.ConsentMethod | str) -> types.ConsentMethod | str:
     """Accepts a short name too, such as `checkbox`."""
     if not isinstance(method, str):
