@@ -97,21 +97,20 @@ def test_a_back_ends_token_does_not_consent_for_its_own_subject(person, connect)
 
 
 @pytest.mark.parametrize("is_open", [True, False])
-def test_a_node_that_ignores_if_undecided_gets_no_decided_purpose(context, serve, connect, is_open):
+def test_current_sends_each_consent_with_if_undecided(context, serve, connect, is_open):
     node = ScriptedNode()
     found = {"id": CHAT, "profile": 1, "state": 1, "content_state": 1, "participants": [eunoe.visitor("anna")]}
     node.script = {
         "ListSummaries": [types.ListSummariesResponse(entries=[{"conversation": found}] * is_open)],
-        "ListConsents": [types.ListConsentsResponse(decisions=[{"purpose": "offers", "state": WITHDRAWN}])],
         "RecordNoticeShown": [types.RecordNoticeShownResponse()],
-        "RecordConsent": [status("UNAVAILABLE", "NO_QUORUM", "unknown"), types.RecordConsentResponse()],
+        "RecordConsent": [status("UNAVAILABLE", "NO_QUORUM", "unknown"), *[types.RecordConsentResponse()] * 2],
         "StartConversation": [types.StartConversationResponse(conversation=found)],
     }
     Page(connect(replace(context, endpoints=[serve(node)])), has_token=False).load()
     sent = [it for name, it in node.requests if name in ("RecordConsent", "StartConversation")]
     assert all(it.if_undecided for it in sent)
     if is_open:
-        assert [it.purpose for it in sent] == ["support", "support"]
+        assert [it.purpose for it in sent] == ["support", "support", "offers"]
         assert sent[0].request_id == sent[1].request_id != ""
     else:
-        assert [it.consented_purposes for it in sent] == [["support"]]
+        assert [it.consented_purposes for it in sent] == [BOTH]

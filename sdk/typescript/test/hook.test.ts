@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 
+import { fromBinary } from "@bufbuild/protobuf";
+
 import type { LiveConversation } from "../src/conversation/store.js";
 import * as sdk from "../src/node.js";
 import { collect } from "./cluster.js";
@@ -31,9 +33,12 @@ for (const name of [{ current: true }, { name: "help" }]) {
   test(`a consent in the options with ${Object.keys(name)[0]} is sent once, and undoes no withdrawal`, async () => {
     const subject = `v/${Object.keys(name)[0]}`;
     const settings = { purpose, ...name, notice: "chat", consent };
-    let lists = 0;
-    const client = await connectPage(tokenOf(subject), (method, pass) => {
-      lists += Number(method === "ListConsents");
+    let sent = 0;
+    const client = await connectPage(tokenOf(subject), (method, pass, { body }) => {
+      if (method === "RecordConsent") sent++;
+      if (method === "StartConversation") {
+        sent += fromBinary(sdk.StartConversationRequestSchema, (body as Uint8Array).subarray(5)).consentedPurposes.length;
+      }
       return pass();
     });
     const first = mount(client, settings);
@@ -44,7 +49,7 @@ for (const name of [{ current: true }, { name: "help" }]) {
     await first.until(isSettled);
     first.unmount();
     await mount(client, settings).until(isSettled);
-    assert.equal(lists, 1);
+    assert.equal(sent, 1);
     const reloaded = { ...settings, ...("name" in name && { name: "another" }) };
     await mount(await connectPage(tokenOf(subject)), reloaded).until(isSettled);
     assert.equal(await stateOf(subject), "WITHDRAWN");

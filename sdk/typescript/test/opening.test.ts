@@ -3,34 +3,19 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 
-import { fromBinary, toBinary } from "@bufbuild/protobuf";
-
 import * as sdk from "../src/node.js";
 import { collect, failure } from "./cluster.js";
-import { clients, connect, connectPage, type Network, path, platform, purpose, stateOf, tokenOf } from "./shop.js";
+import { clients, connect, connectPage, path, platform, purpose, stateOf, tokenOf } from "./shop.js";
 
 const consent: sdk.Consent = { purposes: ["news"], method: "checkbox" };
 const load = { purpose, current: true, notice: "chat", consent };
 const withdraw = (subject: string) => platform.consents.withdrawConsent({ subject, purpose: "news" });
 
-/** Removes the field that a node of release 0.3.0 ignores. */
-const oldNode: Network = (method, pass, { body }) => {
-  const schema = { RecordConsent: sdk.RecordConsentRequestSchema, StartConversation: sdk.StartConversationRequestSchema }[method];
-  if (schema === undefined) return pass();
-  const request = fromBinary(schema, (body as Uint8Array).subarray(5));
-  assert.equal(request.ifUndecided, true);
-  const bytes = toBinary(schema, { ...request, ifUndecided: false });
-  const frame = Buffer.concat([Buffer.alloc(5), bytes]);
-  frame.writeUInt32BE(bytes.length, 1);
-  return pass({ body: frame });
-};
-
-for (const caller of ["a visitor", "a platform", "a visitor of an old node"]) {
+for (const caller of ["a visitor", "a platform"]) {
   test(`the current chat of ${caller} undoes no withdrawal, and a deliberate consent does`, async () => {
     const subject = `v/${caller}`;
     const isPlatform = caller === "a platform";
-    const own = isPlatform ? platform : await connectPage(tokenOf(subject));
-    const client = caller.includes("old") ? await connectPage(tokenOf(subject), oldNode) : own;
+    const client = isPlatform ? platform : await connectPage(tokenOf(subject));
     const open = () => client.conversation({ ...load, author: isPlatform ? sdk.visitor(subject) : undefined });
     const first = await open();
     assert.equal(await stateOf(subject), "CONSENTED");
@@ -39,7 +24,7 @@ for (const caller of ["a visitor", "a platform", "a visitor of an old node"]) {
     await first.closeConversation();
     assert.notEqual((await open()).id, first.id);
     assert.equal(await stateOf(subject), "WITHDRAWN");
-    await own.consent({ notice: "chat", ...consent, subject: isPlatform ? subject : undefined });
+    await client.consent({ notice: "chat", ...consent, subject: isPlatform ? subject : undefined });
     assert.equal(await stateOf(subject), "CONSENTED");
   });
 }

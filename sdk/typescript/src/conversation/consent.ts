@@ -88,22 +88,3 @@ export async function recordChoices({ consents }: Client, choices: Choices, opti
   await consents.recordNoticeShown({ subject, notice, version: noticeVersion }, options);
   for (const purpose of consentedPurposes) await consents.recordConsent({ ...common, purpose }, options);
 }
-
-/** Limits a consent to the purposes without a decision. A node of release 0.3.0 ignores `ifUndecided`. */
-export async function onlyUndecided(
-  client: Client,
-  fields: ConsentFields,
-  subject: string | undefined,
-  options?: CallOptions,
-): Promise<ConsentFields> {
-  if (fields.consentedPurposes === undefined) return fields;
-  const list = (named: string) => client.consents.listConsents({ subject: named, pageSize: 1 }, options);
-  const { decisions } = await forSubject(client, subject, options, list).catch((thrown: unknown) => {
-    const { code, reason } = fromThrown(thrown);
-    // The person is not stored, or their token's reference is unknown here. The node then decides alone.
-    if (code !== "NOT_FOUND" && reason !== "SUBJECT") throw thrown;
-    return { decisions: [] };
-  });
-  const decided = new Set(decisions.map(({ purpose }) => purpose));
-  return { ...fields, consentedPurposes: fields.consentedPurposes.filter((it) => !decided.has(it)), ifUndecided: true };
-}

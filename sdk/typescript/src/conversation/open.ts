@@ -7,7 +7,7 @@ import type { Client } from "../client.js";
 import { EunoeError, malformed, present } from "../error.js";
 import * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
 import { byId, byRef } from "../input.js";
-import { type Consent, type ConsentFields, consentFields, onlyUndecided, recordChoices } from "./consent.js";
+import { type Consent, type ConsentFields, consentFields, recordChoices } from "./consent.js";
 import { entriesOf } from "./summaries.js";
 
 const NAMING_KEYS = ["current", "ownName", "name", "id", "ref"];
@@ -71,9 +71,9 @@ export async function findOrCreate(
     const conversation = id === undefined ? byRef(ref ?? "") : byId(id);
     return present((await client.chat.getConversation({ conversation, purpose }, options)).conversation);
   }
-  let choices = consentFields(settings.consent);
+  const choices = consentFields(settings.consent);
+  if (settings.consent && (current || settings[UNPROMPTED])) choices.ifUndecided = true;
   try {
-    if (current || settings[UNPROMPTED]) choices = await onlyUndecided(client, choices, author?.subject, options);
     const opening = { client, settings, choices, options };
     if (current) return await findOrCreateCurrent(opening);
     return await create(opening, ownName === undefined ? name : await requestIdFor(ownName, author));

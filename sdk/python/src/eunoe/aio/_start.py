@@ -6,8 +6,8 @@ from collections.abc import AsyncIterator
 from contextlib import suppress
 from dataclasses import dataclass
 
-from .. import _person, types
-from ..errors import AlreadyExistsError, FailedPreconditionError, NotFoundError, PermissionDeniedError
+from .. import types
+from ..errors import AlreadyExistsError, FailedPreconditionError, NotFoundError
 from ._base import Base
 
 VISITOR = types.ParticipantKind.PARTICIPANT_KIND_VISITOR
@@ -49,15 +49,14 @@ async def current(client: Base, start: types.StartConversationRequest) -> types.
     for is_first in (True, False):
         try:
             newest = await _newest(client, purpose, subject)
-        except FailedPreconditionError:
+        except FailedPreconditionError as error:
             # The read may only lack the first consent, which this call brings.
-            may_start = is_first and await _drop_decided(client, start, subject)
-            if not (may_start and purpose in start.consented_purposes):
+            may_start = is_first and purpose in start.consented_purposes and error.reason != "PURPOSE_ENDED"
+            if not may_start:
                 raise
             newest = types.Conversation()
-        visitor = subject or next((it.subject for it in newest.participants if it.kind == VISITOR), "")
-        await _drop_decided(client, start, visitor)
         if _is_usable(newest):
+            visitor = subject or next((it.subject for it in newest.participants if it.kind == VISITOR), "")
             await _record_choices(client, start, visitor)
             return newest
         if is_first:
@@ -113,24 +112,6 @@ async def _newest(client: Base, purpose: str, subject: str) -> types.Conversatio
             return entry.conversation
         newest = newest if newest.id else entry.conversation
     return newest
-
-
-async def _drop_decided(client: Base, start: types.StartConversationRequest, subject: str) -> bool:
-    """Does the work of `if_undecided`, which a node of release 0.3.0 ignores. Returns whether it could."""
-    if not start.consented_purposes:
-        return True
-    request = types.ListConsentsRequest(subject=subject or _person.subject_of(client._calls.token()), page_size=1)
-    try:
-        decided = {it.purpose for it in (await client.services.consent.list_consents(request)).decisions}
-    except NotFoundError:
-        return True
-    except PermissionDeniedError:
-        if subject:
-            raise
-        # The issuer names the person in another claim than `sub`.
-        return False
-    start.consented_purposes[:] = [it for it in start.consented_purposes if it not in decided]
-    return True
 
 
 async def _record_choices(client: Base, start: types.StartConversationRequest, subject: str) -> None:
