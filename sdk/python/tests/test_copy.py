@@ -190,13 +190,11 @@ def test_the_erasure_of_the_tenant_removes_the_copy(cluster, context, client, co
     assert [next(late.changes)["kind"] for _ in range(2)] == ["removed", "message"]
 
 
-def test_a_reset_clears_the_positions_and_an_old_node_is_named(context, connect, serve, tmp_path):
+def test_a_reset_clears_the_positions(context, connect, serve, tmp_path):
     node, positions = ScriptedNode(), eunoe.file_positions(tmp_path)
     client = connect(replace(context, endpoints=[serve(node)]))
     saved = {"stream": "complete old", CHAT: "complete old", "1" * 32: "complete old", "other": "not a position"}
     positions.update(saved)
-    with pytest.raises(errors.FailedPreconditionError, match="UPGRADE_UNDER_WAY"):
-        next(client.changes(**SUPPORT, positions=positions, complete=True))
     reset = types.WatchChangesResponse(reset=True, position="new", conversations=[{"conversation_id": CHAT}])
     node.script["WatchChanges"] = [status("UNAVAILABLE", "FEED_REPLACED", "no_effect"), reset]
     node.script["ListChanges"] = [

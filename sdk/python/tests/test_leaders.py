@@ -67,7 +67,7 @@ class TailNode(grpc.GenericRpcHandler):
     def _tails(self, requests, call):
         self.streams.append(call)
         if self.fault == "stream":
-            call.abort(grpc.StatusCode.UNIMPLEMENTED, "old release")
+            call.abort(grpc.StatusCode.UNIMPLEMENTED, "no such method")
         cursors = []
         threading.Thread(target=self._subscribe, args=(requests, cursors), daemon=True).start()
         while call.is_active():

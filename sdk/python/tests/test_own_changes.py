@@ -1,15 +1,12 @@
 """An author edits and redacts their messages through the conversation object."""
 
-from dataclasses import replace
-
 import pytest
 
 import eunoe
 from conftest import POLICY
-from eunoe import errors, types
+from eunoe import errors
 from test_conversation import START
-from test_conversation_events import OPTIONS, VISITOR, texts
-from test_scripted_node import CHAT, ScriptedNode
+from test_conversation_events import OPTIONS, texts
 
 
 def test_a_visitor_changes_only_their_own_messages_and_only_if_the_policy_allows_it(
@@ -40,16 +37,3 @@ def test_an_older_edit_does_not_overwrite_a_newer_one(context, chat, connect):
     with pytest.raises(errors.AbortedError, match="EDITS_DIFFER") as raised:
         opened.edit(shown, "older")
     assert not raised.value.retryable and texts(opened.history()) == ["newer"]
-
-
-def test_no_expected_number_is_sent_until_the_cluster_is_upgraded(context, serve, connect):
-    node = ScriptedNode()
-    node.script["DescribeCaller"] = [types.DescribeCallerResponse(cluster_version=it) for it in (17, 18)]
-    node.script["EditMessage"] = [types.EditMessageResponse()] * 3
-    client = connect(replace(context, endpoints=[serve(node)]))
-    client.edit(CHAT, 1, VISITOR, "text", purpose="support")
-    with pytest.raises(errors.FailedPreconditionError, match="UPGRADE_UNDER_WAY"):
-        client.edit(CHAT, 1, VISITOR, "text", purpose="support", expected_edits=0)
-    for _ in range(2):
-        client.edit(CHAT, 1, VISITOR, "text", purpose="support", expected_edits=0)
-    assert [name for name, _ in node.requests] == ["EditMessage", *["DescribeCaller"] * 2, *["EditMessage"] * 2]

@@ -1,4 +1,4 @@
-"""Responses that a current, healthy node never gives: those of an older release, a proxy or a faulty node."""
+"""Responses that a healthy node never gives: those of a proxy or a faulty node."""
 
 from dataclasses import replace
 
@@ -50,49 +50,6 @@ def status(code, reason, outcome, domain="eunoe"):
     info = Any()
     info.Pack(error_details_pb2.ErrorInfo(reason=reason, domain=domain, metadata={"outcome": outcome}))
     return status_pb2.Status(code=getattr(grpc.StatusCode, code).value[0], message="text for jane", details=[info])
-
-
-def test_a_note_is_not_sent_until_the_cluster_is_upgraded(client, node):
-    node.script["GetStatus"] = [status("PERMISSION_DENIED", "ROLE", "no_effect")]
-    node.script["GetStatus"] += [types.GetStatusResponse(cluster_version=version) for version in (6, 6, 7)]
-    node.script["AppendMessage"] = [types.AppendMessageResponse(ack=types.Ack(seq=seq)) for seq in (1, 2)]
-    for kind in (errors.PermissionDeniedError, errors.FailedPreconditionError):
-        with pytest.raises(kind):
-            client.append(CHAT, AGENT, "note", purpose="support", private=True)
-    [refused] = client.append_many([eunoe.message(CHAT, AGENT, "note", purpose="support", private=True)])
-    assert (refused.reason, refused.outcome) == ("UPGRADE_UNDER_WAY", "no_effect")
-    assert [client.append(CHAT, AGENT, "note", purpose="support", private=True).seq for _ in range(2)] == [1, 2]
-    assert [name for name, _ in node.requests] == ["GetStatus"] * 4 + ["AppendMessage"] * 2
-
-
-def test_no_parent_is_sent_until_the_cluster_is_upgraded(client, node):
-    reply = types.MessageInput(conversation_id=CHAT, parent_message_id=CHAT)
-    node.script["GetConversation"] = [types.GetConversationResponse(conversation={"id": CHAT})]
-    node.script["ListMessages"] = [
-        types.ListMessagesResponse(next_page_token="next"),
-        *[types.ListMessagesResponse(messages=[{"seq": 1}])] * 2,
-    ]
-    node.script["AppendMessage"] = [types.AppendMessageResponse()]
-    chat = client.conversation(id=CHAT, purpose="support", author=AGENT)
-    assert [it["seq"] for it in chat.roots()] == [1]
-    # At first the node does not implement the call.
-    for script in ({}, {"DescribeCaller": [types.DescribeCallerResponse(cluster_version=16)] * 5}):
-        node.script |= script
-        refusals = client.append_many([reply])
-        for call in (
-            lambda: chat.send("reply", parent_id=CHAT),
-            lambda: chat.annotate(CHAT, "vote", "up"),
-            lambda: chat.thread(CHAT),
-            lambda: client.append_atomically([reply]),
-        ):
-            with pytest.raises(errors.FailedPreconditionError) as raised:
-                call()
-            refusals.append(raised.value)
-        assert {(it.reason, it.outcome) for it in refusals} == {("UPGRADE_UNDER_WAY", "no_effect")}
-    node.script["DescribeCaller"] = [types.DescribeCallerResponse(cluster_version=17)]
-    chat.annotate(CHAT, "vote", "up")
-    chat.thread(CHAT)
-    assert [name for name, _ in node.requests[3:]] == ["DescribeCaller"] * 6 + ["AppendMessage", "ListMessages"]
 
 
 def test_an_unknown_outcome_outranks_a_partial_one_and_names_the_request_id(client, node):

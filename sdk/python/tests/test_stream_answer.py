@@ -256,7 +256,6 @@ def test_temporary_failures_of_drafts_are_ignored(context, serve, answer, monkey
         status("RESOURCE_EXHAUSTED", "DRAFT_RATE", "no_effect"),
         status("RESOURCE_EXHAUSTED", "TENANT_QUOTA", "no_effect"),
         status("UNAVAILABLE", "NO_LEADER", "no_effect"),
-        status("UNIMPLEMENTED", "UNIMPLEMENTED", "no_effect"),
     ]
     node, context = scripted(context, serve, [*failures, types.SendDraftResponse()])
     model, done = answer(context, CHAT)
@@ -265,7 +264,7 @@ def test_temporary_failures_of_drafts_are_ignored(context, serve, answer, monkey
     model.write(None)
     assert done.result(TIMEOUT).seq == 1
     *drafts, append = (request for _, request in node.requests)
-    assert [it.message for it in drafts] == [append.message] * 5
+    assert [it.message for it in drafts] == [append.message] * 4
     assert all(one.number < other.number for one, other in itertools.pairwise(drafts))
 
 

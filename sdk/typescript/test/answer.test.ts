@@ -73,12 +73,10 @@ test("a draft that hangs does not hold up the chunks, and has no second beside i
   assert.deepEqual(new Set(drafts.map(({ text }) => text)), new Set(["a"]));
 });
 
-test("the next draft makes up for one that is lost, hangs or meets a node without drafts", async () => {
-  const unimplemented = { "content-type": "application/grpc-web", "grpc-status": "12" };
+test("the next draft makes up for one that is lost or hangs", async () => {
   const faults: (() => Promise<Response>)[] = [
     () => Promise.reject(new TypeError("offline")),
     () => new Promise(() => {}),
-    () => Promise.resolve(new Response("", { headers: unimplemented })),
   ];
   const { until, bot, source } = await meet("v/lost", (method, pass) =>
     (method === "SendDraft" ? (faults.shift() ?? pass) : pass)(),

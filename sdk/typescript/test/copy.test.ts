@@ -6,12 +6,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 
-import { Pool } from "../src/calls/pool.js";
-import { resolveTimeouts } from "../src/calls/settings.js";
-import { createClient } from "../src/client.js";
 import * as sdk from "../src/node.js";
 import { collect, failure } from "./cluster.js";
-import { serve } from "./scripted.js";
 import { clients, cluster, path, purpose, take, texts, watch } from "./shop.js";
 
 const [anna, ben, ida] = [sdk.visitor("v/anna"), sdk.visitor("v/ben"), sdk.agent("agent/ida")];
@@ -201,13 +197,6 @@ test("the erasure of the tenant removes the copy, and then the positions", async
   const other = new Keeper(client, late);
   assert.deepEqual([await other.step(), late.has(id)], ["removed all", true]);
   assert.deepEqual([await other.step(), late.has(id)], ["message 1", false]);
-});
-
-test("a node without complete changes is named", async (t) => {
-  const link = await serve(t, (router) => router.service(sdk.DeskService, {}));
-  const client = createClient(new Pool([link], "old", resolveTimeouts({}), undefined));
-  clients.push(client);
-  assert.equal((await failure(new Keeper(client).step())).reason, "UPGRADE_UNDER_WAY");
 });
 
 test("a reopened view is open at its next check", async () => {

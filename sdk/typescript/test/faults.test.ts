@@ -1,4 +1,4 @@
-// Answers that a current, healthy cluster does not give, from a scripted gRPC server on loopback.
+// Answers that a healthy cluster does not give, from a scripted gRPC server on loopback.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 
@@ -40,38 +40,6 @@ function refusal(code: Code, reason: string, outcome = "no_effect") {
 function raise(error: Error): never {
   throw error;
 }
-
-test("a note or a time is sent only to a cluster that is known to store it", async (t) => {
-  const denied = () => raise(refusal(Code.PermissionDenied, "ROLE"));
-  const clusters = [
-    { status: () => ({ clusterVersion: 6 }), inbox: () => ({}), reason: "UPGRADE_UNDER_WAY" },
-    { status: denied, inbox: undefined, reason: "UPGRADE_UNDER_WAY" },
-    { status: denied, inbox: denied, reason: "ROLE" },
-    { status: denied, inbox: () => raise(refusal(Code.Unavailable, "INDEX_BUILDING")) },
-    { status: () => ({ clusterVersion: 7 }), inbox: undefined },
-  ];
-  for (const { status, inbox, reason } of clusters) {
-    let appends = 0;
-    const { chat } = await scripted(t, (router) => {
-      router.rpc(ClusterService.method.getStatus, status);
-      if (inbox) router.rpc(sdk.DeskService.method.listInbox, inbox);
-      router.rpc(method.appendMessage, () => ({ ack: { seq: BigInt(++appends) } }));
-      router.rpc(method.appendMessages, () => ({
-        results: [{ result: { case: "ack", value: { seq: BigInt(++appends) } } }],
-      }));
-    });
-    for (const special of [{ private: true }, { time: sdk.timestampFromDate(new Date(0)) }]) {
-      for (const call of [
-        () => chat.append({ ...message, ...special }),
-        () => chat.appendMany([{ ...message, ...special }]),
-      ]) {
-        if (reason === undefined) await call();
-        else assert.equal((await failure(call())).reason, reason);
-      }
-    }
-    assert.equal(appends, reason === undefined ? 4 : 0);
-  }
-});
 
 test("an unknown outcome survives later attempts, which use the request id in the error", async (t) => {
   for (const last of ["no_effect", "partial"]) {

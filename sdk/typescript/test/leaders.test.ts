@@ -60,7 +60,7 @@ class TailNode {
 
   async *#tails(requests: AsyncIterable<sdk.TailConversationsRequest>, signal: AbortSignal) {
     this.streams++;
-    if (this.fault === "stream") throw new ConnectError("old release", Code.Unimplemented);
+    if (this.fault === "stream") throw new ConnectError("no such method", Code.Unimplemented);
     const cursors: Cursor[] = [];
     this.#subscribe(requests, cursors).catch(() => undefined);
     this.openStreams++;

@@ -4,14 +4,8 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { Pool } from "../src/calls/pool.js";
-import { resolveTimeouts } from "../src/calls/settings.js";
-import { createClient } from "../src/client.js";
-import { ClusterService } from "../src/generated/eunoe/cluster/v1/cluster_pb.js";
-import * as sdk from "../src/node.js";
 import { failure } from "./cluster.js";
 import { isSettled, mount } from "./mounted.js";
-import { serve } from "./scripted.js";
 import { agent, asVisitor, cluster, connectPage, purpose, tenant, texts, tokenOf } from "./shop.js";
 
 const policy = join(cluster.dir, "policy.toml");
@@ -52,15 +46,4 @@ test("the hook does not overwrite an edit that it has not shown", async () => {
   await page.until(({ messages }) => messages[0]?.text === "Third");
   await redact(id);
   await page.until(({ messages }) => messages[0]?.state === "redacted");
-});
-
-test("an expected number of edits is not sent to a cluster that may ignore it", async (t) => {
-  let edits = 0;
-  const link = await serve(t, (router) => {
-    router.rpc(ClusterService.method.describeCaller, () => ({ clusterVersion: 17 }));
-    router.rpc(sdk.ChatService.method.editMessage, () => ({ edit: ++edits }));
-  });
-  const { chat } = createClient(new Pool([link], tenant, resolveTimeouts({}), undefined));
-  assert.equal((await failure(chat.editMessage({ expectedEdits: 0 }))).reason, "UPGRADE_UNDER_WAY");
-  assert.equal((await chat.editMessage({})).edit, 1);
 });

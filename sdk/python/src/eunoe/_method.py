@@ -46,13 +46,6 @@ def messages_of(request: Message) -> list[types.MessageInput]:
     return list(request.messages) if isinstance(request, _BATCHES) else []
 
 
-def needs_threads(request: Message) -> bool:
-    """Returns whether a request names a parent, which a node of release 0.2.0 would ignore."""
-    if isinstance(request, types.ListMessagesRequest):
-        return request.HasField("replies_to")
-    return any(message.parent_message_id for message in messages_of(request))
-
-
 def request_id_of(request: Message) -> str | None:
     holder = request.message if isinstance(request, types.AppendMessageRequest) else request
     return getattr(holder, "request_id", None)

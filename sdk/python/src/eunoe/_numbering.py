@@ -9,8 +9,6 @@ class Numbering:
 
     def changes_with(self, response: types.TailConversationResponse) -> bool:
         """Returns whether earlier numbers are void. A response without an event then becomes `withheld`."""
-        if not response.HasField("as_visitor"):
-            return False
         has_changed = self._as_visitor not in (None, response.as_visitor)
         self._as_visitor = response.as_visitor
         # A resumed stream starts with a heartbeat, unless it reports an erasure.

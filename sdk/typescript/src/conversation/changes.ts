@@ -114,11 +114,7 @@ async function* newMessages(pool: Pool, source: Source, isNewTenant: boolean): A
 function headsCursor(request: pb.WatchInboxRequest): Cursor<pb.WatchInboxRequest, pb.WatchInboxResponse> {
   return {
     request: () => request,
-    accept({ time, position }) {
-      if (time === undefined) {
-        const description = "this node cannot report changes until it is upgraded";
-        throw new EunoeError({ code: "FAILED_PRECONDITION", reason: "UPGRADE_UNDER_WAY", description, fromNode: true });
-      }
+    accept({ position }) {
       request.position = position;
       return "deliver";
     },

@@ -5,7 +5,7 @@ import type { Pool } from "../calls/pool.js";
 import type { CallOptions } from "../calls/settings.js";
 import { type Cursor, resumable, retriesAfterPolicyChange } from "../calls/stream.js";
 import { unary } from "../calls/unary.js";
-import { EunoeError, present } from "../error.js";
+import { present } from "../error.js";
 import * as pb from "../generated/eunoe/desk/v1/desk_pb.js";
 import { type PlainMessage, plainMessage } from "./plain.js";
 import { type ClearablePositions, COMPLETE, isUnknownTenant, saved, STREAM } from "./positions.js";
@@ -71,10 +71,6 @@ export class CopyReader {
         [position, unread] = [response.position, []];
       }
     } catch (error) {
-      if (error instanceof EunoeError && error.reason === "UNIMPLEMENTED") {
-        const description = "this node cannot report complete changes until it is upgraded";
-        throw new EunoeError({ code: "FAILED_PRECONDITION", reason: "UPGRADE_UNDER_WAY", description, fromNode: true });
-      }
       if (isUnknownTenant(error) && (await this.positions.get(STREAM)) !== undefined) yield* this.#removeAll();
       throw error;
     }

@@ -9,7 +9,7 @@ export class Numbering {
   /** Returns whether earlier numbers are void. A response without an event then becomes `withheld`. */
   changesWith(response: TailConversationResponse): boolean {
     const before = this.#asVisitor;
-    this.#asVisitor = response.asVisitor ?? before;
+    this.#asVisitor = response.asVisitor;
     if (before === undefined || before === this.#asVisitor) return false;
     // A resumed stream starts with a heartbeat, unless it reports an erasure.
     if (response.event.case === "heartbeat" || response.event.case === undefined) {

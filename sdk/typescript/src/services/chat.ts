@@ -14,7 +14,6 @@ import { type AnswerInput, type Chunks, streamAnswer } from "./answer.js";
 import { download, upload } from "./attachments.js";
 import { appendBatch } from "./batch.js";
 import { openTail } from "./tail.js";
-import { requireExpectedEdits, requireFields, requireParents } from "./versions.js";
 
 const REPLACED = [
   "appendMessage",
@@ -33,7 +32,7 @@ export interface Chat extends Service<typeof pb.ChatService, (typeof REPLACED)[n
     request: Init<typeof pb.CreateConversationRequestSchema>,
     options?: CallOptions,
   ): Promise<pb.Conversation>;
-  /** Appends one message. A private note is never sent to a cluster that would make it public. */
+  /** Appends one message. */
   append(message: Init<typeof pb.MessageInputSchema>, options?: CallOptions): Promise<pb.Ack>;
   /**
    * Shows a bot's text as drafts while it arrives, and then appends all of it as one message. If `chunks` fails or has
@@ -72,18 +71,14 @@ export interface Chat extends Service<typeof pb.ChatService, (typeof REPLACED)[n
 
 export function bindChat(pool: Pool): Chat {
   const rpcs = bind(pool, pb.ChatService, REPLACED);
-  const listMessages: Chat["listMessages"] = async (request, given) => {
-    const options = acting(given);
-    if (request.view?.case === "repliesTo") await requireParents(pool, options);
+  const listMessages: Chat["listMessages"] = async (request, options) => {
     const name = request.conversation?.name;
     const plan = { conversationId: name?.case === "id" ? name.value : undefined };
     return (await unary(pool, pb.ChatService.method.listMessages, request, options, plan)).response;
   };
-  const append: Chat["append"] = async (init, given) => {
-    const options = acting(given);
+  const append: Chat["append"] = async (init, options) => {
     checkAppendOptions(options);
     const message = prepare(pb.MessageInputSchema, init, pool.tenant);
-    await requireFields(pool, [message], options);
     const plan = { conversationId: message.conversationId, requestId: message.requestId };
     const { response } = await unary(pool, pb.ChatService.method.appendMessage, { message }, options, plan);
     return present(response.ack);
@@ -102,17 +97,10 @@ export function bindChat(pool: Pool): Chat {
         return append(message, options);
       });
     },
-    async editMessage(init, given) {
-      const options = acting(given);
-      const request = prepare(pb.EditMessageRequestSchema, init, pool.tenant);
-      if (request.expectedEdits !== undefined) await requireExpectedEdits(pool, options);
-      return rpcs.editMessage(request, options);
-    },
     async appendMany(inits, given) {
       const options = acting(given);
       checkAppendOptions(options);
       const messages = inits.map((init) => prepare(pb.MessageInputSchema, init, pool.tenant));
-      await requireFields(pool, messages, options);
       return appendBatch(pool, messages, options);
     },
     messages: items(listMessages, (page) => page.messages),

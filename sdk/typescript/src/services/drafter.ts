@@ -15,8 +15,6 @@ const REPEAT_MS = 3_000;
 /** A node that hangs must not hold up the drafts until readers drop the last one. */
 const ATTEMPT_MS = 2_000;
 const BYTES_MAX = 32 * 1024;
-/** The append may still succeed after these. */
-const WITHOUT_DRAFTS = ["UNIMPLEMENTED", "UPGRADE_UNDER_WAY"];
 const ABOUT_UNKNOWN = "ABOUT_UNKNOWN";
 
 /** Returns the longest start of `text` that a draft can have. The next chunk may complete its last character. */
@@ -121,7 +119,7 @@ export class Drafter {
   #isFinal(error: EunoeError): boolean {
     // A person who was known earlier has been erased. Any other is new, and the append stores them.
     if (error.reason === ABOUT_UNKNOWN) return this.#wasAccepted;
-    return !isTemporary(this.pool, error) && !WITHOUT_DRAFTS.includes(error.reason);
+    return !isTemporary(this.pool, error);
   }
 
   #endCheck(): void {

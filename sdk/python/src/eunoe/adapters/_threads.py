@@ -134,13 +134,12 @@ class Threads:
         return (_unless_withheld(it) for it in stored if annotations or not it.HasField("annotation"))
 
     def select(self, conversation: str, seqs: Iterable[int]) -> Iterator[types.Message]:
-        """Like `messages`, but yields only these. A node of release 0.2.0 also sends the ones in between."""
+        """Like `messages`, but yields only these."""
         rest = sorted(seqs)
         while rest:
             request = types.ListMessagesRequest(
                 conversation=types.ConversationName(id=conversation),
                 purpose=self.purpose,
-                from_seq=rest[0],
                 seqs=rest[:_PAGE_MAX],
                 page_size=_PAGE_MAX,
             )

@@ -14,19 +14,10 @@ from .._person import PERSON_CHANGED, Binding
 from .._retry import Attempts
 from .._upload import Upload
 from ..context import Context
-from ..errors import EunoeError, FailedPreconditionError, InternalError, Outcome, PermissionDeniedError
+from ..errors import EunoeError, FailedPreconditionError, InternalError, Outcome
 from ._pool import Pool
 
 _LEADER = "eunoe-leader"
-# The first cluster version that stores private notes and the times of messages.
-_NOTES_VERSION = 7
-# The first cluster version that stores the parents of messages.
-_THREADS_VERSION = 17
-# The first cluster version that compares the number of a message's edits.
-_EXPECTED_EDITS_VERSION = 18
-_DESCRIBE_CALLER = Method("/eunoe.cluster.v1.ClusterService/DescribeCaller", types.DescribeCallerResponse)
-_GET_STATUS = Method("/eunoe.cluster.v1.ClusterService/GetStatus", types.GetStatusResponse)
-_LIST_INBOX = Method("/eunoe.desk.v1.DeskService/ListInbox", types.ListInboxResponse)
 _PUT_ATTACHMENT = Method("/eunoe.chat.v1.ChatService/PutAttachment", types.PutAttachmentResponse)
 # A node that gives one of these has examined the request, and will give it again.
 _REFUSALS = ("ALREADY_EXISTS", "DATA_LOSS", "FAILED_PRECONDITION", "INVALID_ARGUMENT", "NOT_FOUND", "PERMISSION_DENIED")
@@ -37,11 +28,8 @@ class Calls:
         self.tenant = context.tenant
         self.timeouts = context.timeouts
         self.pool = Pool(context)
-        self._has_token = context.token is not None
-        self._token_can_change = self._has_token and not isinstance(context.token, str)
+        self._token_can_change = context.token is not None and not isinstance(context.token, str)
         self._binding: Binding | None = None
-        # The versions that the cluster is known to have reached. A cluster's version never decreases.
-        self._reached: set[int] = set()
 
     def bound(self) -> Self:
         """Returns calls on the same connections that all act as one person: the one whom their first token names."""
@@ -72,14 +60,6 @@ class Calls:
     async def unary(self, method: Method[Response], request: Message, attempts: Attempts | None = None) -> Response:
         calls = self.bound()
         request = _method.completed(request, self.tenant)
-        if _method.needs_threads(request):
-            # An older cluster would store a reply as a root, and list all messages as a thread.
-            await calls._require(_THREADS_VERSION, "has no replies or annotations")
-        if isinstance(request, types.EditMessageRequest) and request.HasField("expected_edits"):
-            await calls._require(_EXPECTED_EDITS_VERSION, "cannot check expected_edits")
-        for message in _method.messages_of(request):
-            if message.private or message.HasField("time"):
-                await calls._require_notes(message.purpose)
         attempts = attempts or Attempts(self.timeouts.call, _method.request_id_of(request))
         shard = _method.shard_of(request)
         avoid = None
@@ -132,44 +112,3 @@ class Calls:
                     furthest = upload.sent
                     attempts.renew()
                 await sleep(attempts.backoff(error))
-
-    async def _require(self, needed: int, lack: str) -> None:
-        """Fails if the cluster is too old for a field, which it would ignore."""
-        if needed in self._reached:
-            return
-        try:
-            version = (await self.unary(_DESCRIBE_CALLER, types.DescribeCallerRequest())).cluster_version
-        except EunoeError as error:
-            if error.reason != "UNIMPLEMENTED":
-                # The request was not sent, whatever happened to this read.
-                error.outcome = Outcome.NO_EFFECT
-                raise
-            version = 0
-        if version < needed:
-            raise FailedPreconditionError("UPGRADE_UNDER_WAY", f"the cluster {lack} until it is fully upgraded")
-        self._reached.add(needed)
-
-    async def _require_notes(self, purpose: str) -> None:
-        """Fails if the cluster is too old. It would ignore the fields, and show a private note to the visitor."""
-        if _NOTES_VERSION in self._reached:
-            return
-        try:
-            is_upgraded = await self._is_upgraded(purpose)
-        except EunoeError as error:
-            # The message was not sent, whatever happened to this read.
-            error.outcome = Outcome.NO_EFFECT
-            raise
-        if not is_upgraded:
-            problem = "the cluster cannot store times or private notes until it is fully upgraded"
-            raise FailedPreconditionError("UPGRADE_UNDER_WAY", problem)
-        self._reached.add(_NOTES_VERSION)
-
-    async def _is_upgraded(self, purpose: str) -> bool:
-        try:
-            return (await self.unary(_GET_STATUS, types.GetStatusRequest())).cluster_version >= _NOTES_VERSION
-        except PermissionDeniedError:
-            if not self._has_token:
-                raise
-        # An agent may not read the status. Only a cluster that stores notes serves an inbox.
-        await self.unary(_LIST_INBOX, types.ListInboxRequest(filter=types.InboxFilter(purpose=purpose), page_size=1))
-        return True

@@ -6,7 +6,7 @@ from typing import Literal
 
 from .. import plain, types
 from .._saved import COMPLETE, STREAM, saved
-from ..errors import EunoeError, FailedPreconditionError, InternalError, NotFoundError
+from ..errors import EunoeError, InternalError, NotFoundError
 from ._base import Base
 from ._streams import ChangeWatch
 
@@ -67,9 +67,6 @@ class CopyReader:
                         self._save(STREAM, response.position)
                     position, unread = response.position, []
         except EunoeError as error:
-            if error.reason == "UNIMPLEMENTED":
-                problem = "this node cannot report complete changes until it is upgraded"
-                raise FailedPreconditionError("UPGRADE_UNDER_WAY", problem) from None
             if is_unknown_tenant(error) and STREAM in self._positions:
                 yield _removal()
                 self._clear()

@@ -121,7 +121,7 @@ class Drafter:
                 # The person is new, not erased, and the append will store them.
                 return True
             failed = pool.report(connection, error)
-            if error.reason != "UNIMPLEMENTED" and not self._calls.is_temporary(error):
+            if not self._calls.is_temporary(error):
                 raise
             if not isinstance(error, ResourceExhaustedError):
                 self._avoid = failed

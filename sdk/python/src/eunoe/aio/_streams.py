@@ -12,7 +12,7 @@ from .._method import Method, Request, Response
 from .._numbering import Numbering
 from .._retry import Attempts
 from .._status import interrupted
-from ..errors import EunoeError, FailedPreconditionError
+from ..errors import EunoeError
 from ._calls import Calls
 from ._pool import Connection
 
@@ -207,9 +207,6 @@ class HeadWatch(InboxWatch):
     """The responses of a watch with `heads_only`, including those that only have a position."""
 
     def _accept(self, response: types.WatchInboxResponse, is_first: bool) -> types.WatchInboxResponse:
-        if not response.HasField("time"):
-            problem = "this node cannot report changes until it is upgraded"
-            raise FailedPreconditionError("UPGRADE_UNDER_WAY", problem)
         super()._accept(response, is_first)
         if response.heads:
             self._source.mark_progress()
