@@ -166,18 +166,13 @@ test("a mount does not trust an ask from before it", async () => {
   assert.deepEqual(ivo.states.flatMap(shown), []);
 });
 
-for (const fault of ["late", "lost", "lost on an old node"]) {
+for (const fault of ["late", "lost"]) {
   test(`a message whose ack is ${fault} is shown once at every moment`, async () => {
     let hasEvent = () => {};
     const event = new Promise<void>((resolve) => (hasEvent = resolve));
-    let isRepaired = false;
     const network: Network = async (method, pass) => {
-      if (method === "GetMessage" && fault.includes("old")) {
-        isRepaired = page.states.some(hasFailed);
-        return new Response("", { headers: { "content-type": "application/grpc-web+proto", "grpc-status": "5" } });
-      }
       const response = await pass();
-      if (method !== "AppendMessage" || isRepaired) return response;
+      if (method !== "AppendMessage") return response;
       await event;
       return fault === "late" ? response : offline();
     };

@@ -10,7 +10,6 @@ import { resolveTimeouts } from "../src/calls/settings.js";
 import { Tokens } from "../src/calls/tokens.js";
 import { type Client, createClient } from "../src/client.js";
 import * as sdk from "../src/common.js";
-import type { PendingMessage } from "../src/hook/outbox.js";
 import { mount } from "./mounted.js";
 import { CHAT, SteppedNode } from "./stepped-node.js";
 
@@ -24,16 +23,14 @@ const HEALING_ROUNDS = 400;
 /** One page and its node. */
 class Run {
   readonly sent: string[] = [];
-  readonly node: SteppedNode;
+  readonly node = new SteppedNode();
   readonly client: Client;
   page: ReturnType<typeof mount>;
 
   constructor(
     readonly tick: (ms: number) => Promise<void>,
-    findsMessages: boolean,
     token: sdk.TokenSource,
   ) {
-    this.node = new SteppedNode(findsMessages);
     this.client = createClient(new Pool([this.node.link], "shop", resolveTimeouts({ callMs: CALL_MS }), new Tokens(token)));
     this.page = mount(this.client, SETTINGS);
   }
@@ -55,10 +52,7 @@ class Run {
       if (state === "loading") continue;
       assert.equal(state, "open");
       const own = messages.filter(({ author }) => author.kind === "visitor").map(({ text }) => text);
-      // If an old node fails both the send and its repetition, the hook shows both rather than hold one back for ever.
-      const isGivenUp = ({ text, requestId }: PendingMessage) =>
-        own.includes(text) && this.node.notFound.filter((it) => it === requestId).length >= 2;
-      assert.deepEqual([...own, ...pending.filter((it) => !isGivenUp(it)).map(({ text }) => text)], this.sent);
+      assert.deepEqual([...own, ...pending.map(({ text }) => text)], this.sent);
       assert.deepEqual(messages, stored.filter(({ id }) => messages.some((it) => it.id === id)));
     }
   }
@@ -119,11 +113,11 @@ test("a page shows the stored messages and the unsent ones, each once", async (t
   const step = fc.constantFrom(...names, "send", "store", "event", "event", "load");
   const scenario = fc.record({
     steps: fc.array(step, { maxLength: STEPS_MAX, size: "max" }),
-    ending: fc.constantFrom("acks arrive", "acks are lost", "acks arrive from an old node"),
+    ending: fc.constantFrom("acks arrive", "acks are lost"),
     hasFunction: fc.boolean(),
   });
   const property = fc.asyncProperty(scenario, async ({ steps, ending, hasFunction }) => {
-    const run = new Run(tick, !ending.includes("old"), hasFunction ? () => TOKEN : TOKEN);
+    const run = new Run(tick, hasFunction ? () => TOKEN : TOKEN);
     try {
       for (const name of steps) {
         await STEPS[name](run);
@@ -142,13 +136,14 @@ test("a page shows the stored messages and the unsent ones, each once", async (t
   await fc.assert(property, { numRuns: Number(process.env.EUNOE_RUNS ?? 300) });
 });
 
-test("a message is not held back for ever if an old node loses every ack", async (t) => {
-  const run = new Run(fakeClock(t), false, TOKEN);
-  run.send();
+test("another person's message with the same text is not held back for ever if every send is lost", async (t) => {
+  const run = new Run(fakeClock(t), TOKEN);
+  for (const name of ["event", "load", "send", "load", "echo"] as const) await STEPS[name](run);
   for (let round = 0; round < HEALING_ROUNDS && run.page.get().messages.length === 0; round++) {
-    for (const name of ["store", "lose", "event", "load"] as const) await STEPS[name](run);
+    for (const name of ["lose", "event", "load"] as const) await STEPS[name](run);
   }
   const { messages, pending } = run.page.get();
-  assert.deepEqual([messages.length, run.node.messages.length, pending[0]?.error?.outcome], [1, 1, "unknown"]);
+  assert.deepEqual(messages.map(({ author }) => author.kind), ["agent"]);
+  assert.deepEqual([run.node.messages.length, pending[0]?.error?.outcome], [1, "unknown"]);
   run.client.close();
 });

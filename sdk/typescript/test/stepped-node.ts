@@ -26,15 +26,10 @@ interface Stream {
 
 export class SteppedNode {
   readonly messages: sdk.Message[] = [];
-  /** The request ids of stored messages that it has failed to find, once for each time. */
-  readonly notFound: string[] = [];
   readonly #byRequestId = new Map<string, sdk.Message>();
   readonly #appends: Append[] = [];
   readonly #reads: (() => void)[] = [];
   #stream: Stream | undefined;
-
-  /** A node of release 0.3.0 finds no message by its request id. */
-  constructor(private readonly findsMessages: boolean) {}
 
   get link(): Link {
     const transport = {
@@ -110,8 +105,7 @@ export class SteppedNode {
     if (method === "GetMessage") {
       const requestId = String((request as sdk.GetMessageRequest).message.value);
       const message = this.#byRequestId.get(requestId);
-      if (message && !this.findsMessages) this.notFound.push(requestId);
-      return this.findsMessages && message ? { message } : undefined;
+      return message && { message };
     }
     const { order, start } = request as sdk.ListMessagesRequest;
     const isBackward = order === sdk.Order.BACKWARD;

@@ -39,7 +39,6 @@ interface Entry {
   /** Ends the call that is sending it. */
   sending?: AbortController;
   isInvestigated?: boolean;
-  wasRepeated?: boolean;
 }
 
 const outboxes = new WeakMap<Client, Map<string, Outbox>>();
@@ -181,17 +180,10 @@ export class Outbox {
       }
       if (entry.place !== place || entry.seq !== undefined) continue;
       if (seq !== undefined) this.#settle(entry, seq);
-      else if (message.error && message === entry.message) this.#giveUpLookup(entry, suspect);
+      else if (message.error && message === entry.message) place.after = suspect;
       this.update();
     }
     entry.isInvestigated = false;
-  }
-
-  /** A node of release 0.3.0 finds no message of a person's token, but it recognises a repeated one. */
-  #giveUpLookup(entry: Entry, suspect: number): void {
-    if (!entry.wasRepeated) entry.message = { ...entry.message, error: undefined };
-    else if (entry.place) entry.place.after = suspect;
-    entry.wasRepeated = true;
   }
 
   /** Returns the sequence number of a stored message. It fails unless a node has answered. */
