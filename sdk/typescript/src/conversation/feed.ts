@@ -84,9 +84,8 @@ export class Feed implements Subscriber {
   readonly #listeners = new Set<Listener>();
   readonly #reads = new Set<Meanwhile>();
   readonly #stopped = new AbortController();
-  #start = (): void => undefined;
   /** Resolves with the first event. A page that is read afterwards leaves no gap. */
-  readonly #started = new Promise<void>((resolve) => (this.#start = resolve));
+  readonly #started = Promise.withResolvers<void>();
   /** The last message of the subscription. */
   #head = 0n;
   /** How often the sequence numbers have changed. */
@@ -145,7 +144,7 @@ export class Feed implements Subscriber {
     this.#stopped.abort();
     this.#emit("stopped", undefined);
     this.#listeners.clear();
-    this.#start();
+    this.#started.resolve();
     this.hub.pool.running.delete(this.stop);
     this.hub.pool.tokens?.watchers.delete(this.#onPerson);
     this.hub.remove(this);
@@ -172,7 +171,7 @@ export class Feed implements Subscriber {
   /** Repeats a read until it succeeds. Returns nothing once the feed has stopped. */
   async persist<T>(read: (options: CallOptions) => Promise<T>): Promise<T | undefined> {
     const { signal } = this.#stopped;
-    for (await this.#started; !signal.aborted; await pause(this.hub.pool, signal)) {
+    for (await this.#started.promise; !signal.aborted; await pause(this.hub.pool, signal)) {
       try {
         return await read(acting({ signal }, new Actor(this.person)));
       } catch (thrown) {
@@ -237,7 +236,7 @@ export class Feed implements Subscriber {
   }
 
   onEvent(event: pb.TailConversationResponse["event"]): void {
-    this.#start();
+    this.#started.resolve();
     if (event.case === "message" || event.case === "edited" || event.case === "redacted") {
       for (const { messages } of this.#reads) messages.set(event.value.id, event.value);
       if (event.case === "message") this.#onMessage(event.value);

@@ -233,11 +233,11 @@ export class Hub {
   }
 
   async *#requests(staysOpen: boolean, signal: AbortSignal): AsyncGenerator<Request, void> {
-    let wake = (): void => undefined;
-    signal.addEventListener("abort", () => wake());
+    let changed: PromiseWithResolvers<void> | undefined;
+    signal.addEventListener("abort", () => changed?.resolve());
     while (!signal.aborted) {
-      const changed = new Promise<void>((resolve) => (wake = resolve));
-      if (staysOpen) this.#send = wake;
+      changed = Promise.withResolvers();
+      if (staysOpen) this.#send = changed.resolve;
       const added = this.#wanted().filter(({ id }) => id === undefined);
       const subscribe = added.map((entry) => this.#subscription(entry));
       const unsubscribe = this.#unsubscribed.splice(0);
@@ -246,7 +246,7 @@ export class Hub {
         yield { tenant, subscribe: subscribe.splice(0, CHANGES_MAX), unsubscribe: unsubscribe.splice(0, CHANGES_MAX) };
       }
       if (!staysOpen) return;
-      await changed;
+      await changed.promise;
     }
   }
 
