@@ -45,6 +45,10 @@ def nodes(*ids: int, site: str = "de/fra/fra1", **more: Any) -> list[Object]:
     return [{"id": number, "site": site, "spkiSha256": f"{number:064}", **more} for number in ids]
 
 
+def amended(values: Object, **changes: Any) -> Object:
+    return values | changes
+
+
 def helm(*arguments: str, values: Object) -> str:
     result = subprocess.run(
         [str(ROOT / "scripts/tools/helm.sh"), *arguments, "--values", "-"],
@@ -52,6 +56,7 @@ def helm(*arguments: str, values: Object) -> str:
         env={**os.environ, "KUBECONFIG": os.devnull},
         capture_output=True,
         text=True,
+        check=False,
     )
     if result.returncode:
         raise Refused(result.stdout + result.stderr)

@@ -12,6 +12,7 @@ from rendering import (
     REQUIRED,
     ChartTest,
     Object,
+    amended,
     bound,
     classes,
     helm,
@@ -132,7 +133,7 @@ class Chart(ChartTest):
         render(live, residency={"checkMachines": False})
         # Pods that were scheduled under the same rule need no check of the machines.
         render(live | {f"Pod/chats-{n}-0": {"spec": {"nodeName": "m", **pod(render())}} for n in (1, 2, 3)})
-        pending = release() | {"Pod/chats-2-0": {}}
+        pending: Object = release() | {"Pod/chats-2-0": {}}
         self.refuses("node 2 would stay Pending.*there is none", pending | {"Node/": {"items": [live["Node/m"]]}})
         render(pending | {"Node/": {"items": [live["Node/m"], pending["Node/m"]]}})
 
@@ -415,7 +416,7 @@ class Retention(ChartTest):
 class Recovery(ChartTest):
     def test_retained_volumes_concern_only_the_jobs(self) -> None:
         during = render(**RETAINED)
-        after = render(**RETAINED | {"restore": {}})
+        after = render(**amended(RETAINED, restore={}))
         self.assertEqual(jobs_input(during), jobs_input(after) | {"retainedVolumes": True})
         self.assertFalse({"retainedVolumes", "restoreVaultCopies"} & set(jobs_input(after)))
         self.assertEqual(during["StatefulSet/chats-1"], after["StatefulSet/chats-1"])
@@ -423,7 +424,7 @@ class Recovery(ChartTest):
         self.assertIn("The recovery is complete. Remove the value `restore`", install_notes(**RETAINED))
 
     def test_what_retained_volumes_need(self) -> None:
-        self.refuses("retainedVolumes needs realm", **RETAINED | {"realm": ""})
+        self.refuses("retainedVolumes needs realm", **amended(RETAINED, realm=""))
         self.refuses("certificates that the chart issues", restore=RETAINED["restore"])
         self.refuses("needs automation", restore=RETAINED["restore"], automation={"enabled": False})
         others: list[Object] = [{"vaultCopies": True}, {"from": [{"id": 6, "site": "de/muc/muc1"}]}]
@@ -433,7 +434,7 @@ class Recovery(ChartTest):
     def test_the_first_node_restores_from_the_copies(self) -> None:
         restore = {"vaultCopies": True, "oldVaults": [{"id": 8, "file": "/old/8.toml"}], "data": "set"}
         mount = {"name": "old", "mountPath": "/old"}
-        objects = render(**FROM_BUCKET | {"restore": restore}, extraVolumeMounts=[mount])
+        objects = render(**amended(FROM_BUCKET, restore=restore), extraVolumeMounts=[mount])
         configure, restoring = pod(objects)["initContainers"]
         self.assertEqual(configure["args"][-1], "--restore")
         flags = "--unless-started --data=set --use-vault-copies --old-vault=8=/old/8.toml --lost=7 --lost=8 --lost=9"
@@ -450,7 +451,7 @@ class Recovery(ChartTest):
         self.assertIn("The restore is complete", install_notes(**FROM_BUCKET))
 
     def test_a_restore_from_old_nodes_uses_no_copies(self) -> None:
-        objects = render(**FROM_BUCKET | {"restore": {"from": [{"id": 6, "site": "de/muc/muc1"}]}})
+        objects = render(**amended(FROM_BUCKET, restore={"from": [{"id": 6, "site": "de/muc/muc1"}]}))
         configure, restoring = pod(objects)["initContainers"]
         self.assertNotIn("--restore", configure["args"])
         self.assertNotIn("--use-vault-copies", restoring["args"])
@@ -461,11 +462,11 @@ class Recovery(ChartTest):
             return FROM_BUCKET | {"restore": {"vaultCopies": True} | more}
 
         vault = {"id": 7, "file": "/old/7.toml"}
-        self.refuses("vaultCopies needs realm", **FROM_BUCKET | {"realm": ""})
-        self.refuses("old nodes in lostNodes", **FROM_BUCKET | {"lostNodes": []})
-        self.refuses("Never reuse an id", **FROM_BUCKET | {"lostNodes": [1]})
-        self.refuses(r"need a \[backup\] table", **FROM_BUCKET | {"config": ""})
-        self.refuses("automation.operatorSecret", **FROM_BUCKET | {"nodes": nodes(1)})
+        self.refuses("vaultCopies needs realm", **amended(FROM_BUCKET, realm=""))
+        self.refuses("old nodes in lostNodes", **amended(FROM_BUCKET, lostNodes=[]))
+        self.refuses("Never reuse an id", **amended(FROM_BUCKET, lostNodes=[1]))
+        self.refuses(r"need a \[backup\] table", **amended(FROM_BUCKET, config=""))
+        self.refuses("automation.operatorSecret", **amended(FROM_BUCKET, nodes=nodes(1)))
         self.refuses("spread needs replicas", **restoring(spread=True))
         self.refuses("oldVaults needs restore.vaultCopies", **restoring(vaultCopies=False, oldVaults=[vault]))
         self.refuses("id 7 is given twice", **restoring(oldVaults=[vault, vault]))

@@ -3,7 +3,19 @@
 import tomllib
 from typing import Any
 
-from rendering import ChartTest, Object, bound, classes, install_notes, jobs_input, nodes, pod, render, storage_class
+from rendering import (
+    ChartTest,
+    Object,
+    amended,
+    bound,
+    classes,
+    install_notes,
+    jobs_input,
+    nodes,
+    pod,
+    render,
+    storage_class,
+)
 
 CONFIG = "[backup]\ninterval_s = 60\n"
 NODES = [{"id": number, "site": "de/fra/fra1"} for number in (1, 2, 3)]
@@ -33,7 +45,7 @@ class Recommended(ChartTest):
         labels = objects["StatefulSet/chats-1"]["spec"]["template"]["metadata"]["labels"]
         self.assertEqual(labels["eunoe/config"], "e3b0c44298fc1c14")
         self.assertNotIn("policy init", install_notes())
-        self.refuses("recommended", **DECLARED | {"recommended": "true"})
+        self.refuses("recommended", **amended(DECLARED, recommended="true"))
 
     def test_every_node_gets_the_key(self) -> None:
         objects = render(**DECLARED, dataGroups=8)
@@ -41,16 +53,16 @@ class Recommended(ChartTest):
             self.assertEqual([config["recommended"] for config in configs(objects, name)], [True] * 3)
 
     def test_a_change_outdates_the_pods(self) -> None:
-        on, off = (render(**DECLARED | {"recommended": value})["StatefulSet/chats-1"] for value in (True, False))
+        on, off = (render(**amended(DECLARED, recommended=value))["StatefulSet/chats-1"] for value in (True, False))
         self.assertNotEqual(on["spec"]["template"], off["spec"]["template"])
 
     def test_the_jobs_get_it_and_the_replicas_as_given(self) -> None:
         for replicas in ({}, {"count": 3, "replaceAfterSeconds": 60}):
-            on, off = (render(**DECLARED | {"recommended": value}, replicas=replicas) for value in (True, False))
+            on, off = (render(**amended(DECLARED, recommended=value), replicas=replicas) for value in (True, False))
             self.assertEqual(jobs_input(on), jobs_input(off) | {"recommended": True})
 
     def test_without_automation_all_nodes_bootstrap(self) -> None:
-        objects = render(**DECLARED | {"nodes": nodes(1, 2, 3, 4)}, automation={"enabled": False})
+        objects = render(**amended(DECLARED, nodes=nodes(1, 2, 3, 4)), automation={"enabled": False})
         found = [(config["recommended"], config["join"], len(config["members"])) for config in configs(objects)]
         self.assertEqual(found, [(True, False, 4)] * 4)
 
@@ -58,13 +70,13 @@ class Recommended(ChartTest):
         self.assertRegex(install_notes(**DECLARED), "a tenant needs a policy .*eunoe policy init.*docs/dpo/policy.md")
 
     def test_it_needs_three_nodes(self) -> None:
-        self.refuses("at least 3 entries in nodes.* there are 2. Add", **DECLARED | {"nodes": NODES[:2]})
+        self.refuses("at least 3 entries in nodes.* there are 2. Add", **amended(DECLARED, nodes=NODES[:2]))
 
     def test_it_needs_continuous_backups(self) -> None:
-        render(**DECLARED | {"config": '[limits]\r\n [ "backup" ] # s3\r\n\r\n "interval_s"=60 # on\r\n[backup.s3]'})
+        render(**amended(DECLARED, config='[limits]\r\n [ "backup" ] # s3\r\n\r\n "interval_s"=60 # on\r\n[backup.s3]'))
         lacking = ["", "[backup]\n", "[backup]\n# interval_s = 60\n", "[backup]\n[backup.s3]\ninterval_s = 60\n"]
         for config in [*lacking, "[telemetry]\ninterval_s = 60\n[backup]\n", "[backup]\nmy_interval_s = 60\n"]:
-            self.refuses(r"no \[backup\] table with interval_s. Add", **DECLARED | {"config": config})
+            self.refuses(r"no \[backup\] table with interval_s. Add", **amended(DECLARED, config=config))
 
     def test_it_checks_the_retention(self) -> None:
         self.assertEqual(retention(render(RETAINING, **CHECKED)), "retained")
@@ -92,7 +104,7 @@ class Recommended(ChartTest):
 
     def test_a_recovery_may_lack_a_volume(self) -> None:
         live = bound("Retain", "Retain")
-        render(live, **CHECKED | {"nodes": NODES[:2]}, restore={"retainedVolumes": True})
+        render(live, **amended(CHECKED, nodes=NODES[:2]), restore={"retainedVolumes": True})
         replaced: Object = {"nodes": [*NODES[:2], {"id": 4, "site": "de/fra/fra1"}], "lostNodes": [3]}
         render(RETAINING | live, **CHECKED | replaced)
 

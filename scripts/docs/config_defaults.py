@@ -19,9 +19,9 @@ def evaluate(expression: str, code: str, offset: int, workspace: list[str]) -> s
         return str(math.prod(map(int, product.split(" * "))) << int(shift or 0))
     if default := re.fullmatch(r"(?:\w+::)*(\w+)::default\(\)((?:\.\w+)+)", expression):
         return _default_field(default[1], default[2][1:].split("."), workspace)
-    if path := re.fullmatch(r"(\w+)((?:\.\w+)*)", expression):
-        if value := rust.binding(code, path[1], offset):
-            return evaluate(value + path[2], code, offset, workspace)
+    path = re.fullmatch(r"(\w+)((?:\.\w+)*)", expression)
+    if path and (value := rust.binding(code, path[1], offset)):
+        return evaluate(value + path[2], code, offset, workspace)
     return None
 
 

@@ -107,9 +107,9 @@ class Source:
 def _constructors(code: str) -> Iterator[tuple[str, str]]:
     """Yields the functions that construct an error with a fixed gRPC code, and that code."""
     for function in rust.functions(code):
-        if fixed := re.search(rf"\bSelf::\w+\(\s*{CODE},", code[function.body.start : function.body.end]):
-            if len(function.parameters) >= 2:
-                yield function.name, fixed[1]
+        fixed = re.search(rf"\bSelf::\w+\(\s*{CODE},", code[function.body.start : function.body.end])
+        if fixed and len(function.parameters) >= 2:
+            yield function.name, fixed[1]
 
 
 class ErrorsPage:

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterator
+from itertools import pairwise
 from typing import NamedTuple
 
 from repository import Files
@@ -55,7 +56,7 @@ def groups(code: str) -> dict[int, Group]:
             stack[-1].append(token.start())
         elif token[0] in ")]}" and stack:
             cuts = [*stack.pop(), token.start()]
-            items = [code[left + 1 : right].strip() for left, right in zip(cuts, cuts[1:])]
+            items = [code[left + 1 : right].strip() for left, right in pairwise(cuts)]
             found[cuts[0]] = Group(cuts[0], cuts[-1], [item for item in items if item])
     return found
 
@@ -63,9 +64,9 @@ def groups(code: str) -> dict[int, Group]:
 def functions(code: str) -> Iterator[Function]:
     pairs = groups(code)
     for match in re.finditer(r"\bfn (\w+)[^(\n]*\(", code):
-        if parameters := pairs.get(match.end() - 1):
-            if body := pairs.get(code.find("{", parameters.end)):
-                yield Function(match[1], [item.split(":")[0] for item in parameters.items], body)
+        parameters = pairs.get(match.end() - 1)
+        if parameters and (body := pairs.get(code.find("{", parameters.end))):
+            yield Function(match[1], [item.split(":")[0] for item in parameters.items], body)
 
 
 def expression(code: str, start: int) -> str:

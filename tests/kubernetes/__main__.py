@@ -123,7 +123,7 @@ def run_step(step, release):
             run_under_load(step, release, load)
     except Failure as failure:
         problem = str(failure)
-    except Exception:
+    except Exception:  # noqa: BLE001 - The step is reported as failed, with its traceback.
         problem = traceback.format_exc()
     print(
         f"    {'FAILED' if problem else 'passed'} in {time.monotonic() - started:.0f} s; writes: "

@@ -19,7 +19,14 @@ def attempt(*command, stdin="", timeout=300, cwd=None):
     words = [str(word) for word in command]
     try:
         return subprocess.run(
-            words, input=stdin, capture_output=True, text=True, errors="replace", timeout=timeout, cwd=cwd
+            words,
+            input=stdin,
+            capture_output=True,
+            text=True,
+            errors="replace",
+            timeout=timeout,
+            cwd=cwd,
+            check=False,
         )
     except subprocess.TimeoutExpired:
         raise Failure(f"`{' '.join(words)}` did not exit within {timeout} s") from None

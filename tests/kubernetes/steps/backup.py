@@ -5,9 +5,8 @@ import shutil
 
 from commands import check, eventually
 from release import NAME, Release
-from volumes import killed
-
 from steps.membership import check_removed
+from volumes import killed
 
 USER = 65532
 CONFIG = '[backup]\nsite = "fr/par/par9"\ndirectory = "/mnt/backup/eunoe"\n'

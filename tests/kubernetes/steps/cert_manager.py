@@ -4,7 +4,6 @@ from commands import check
 from issuer import authority, issuing
 from readiness import rolling_replacement
 from release import NAME, pod_name
-
 from steps import certificates, installation
 from steps.refusals import check_refused
 

@@ -12,9 +12,8 @@ from load import Load, check_writes
 from namespace import name_of
 from openbao import OpenBao
 from release import NAME, REPOSITORY, Release, claim_name
-from volumes import volume_of, wipe
-
 from steps import backup, installation
+from volumes import volume_of, wipe
 
 RUNBOOK = REPOSITORY / "docs/operations/kubernetes-recovery.md"
 MESSAGE = "Bitte vergessen"
@@ -33,7 +32,7 @@ token_file = "/etc/openbao/token"
 
 def run_documented(marker: str, **variables: str) -> str:
     """Runs the runbook's one block of commands that contains `marker`, and returns its output."""
-    blocks = re.findall(r"^ *```sh\n(.*?)^ *```", RUNBOOK.read_text(), re.M | re.S)
+    blocks = re.findall(r"^ *```sh\n(.*?)^ *```", RUNBOOK.read_text(), re.MULTILINE | re.DOTALL)
     found = [textwrap.dedent(block) for block in blocks if marker in block]
     check(len(found) == 1, f"{len(found)} blocks of {RUNBOOK.name} contain `{marker}`")
     settings = [f"{name}={value}" for name, value in variables.items()]
@@ -83,7 +82,7 @@ def check_released(namespace: str, volumes: dict[int, str]) -> None:
     listing = run_documented("kubectl get persistentvolumes")
     for node_id, volume in volumes.items():
         row = rf"^{volume} .* Released +{namespace}/{claim_name(node_id)} "
-        check(re.search(row, listing, re.M), f"the volume {volume} is not released:\n{listing}")
+        check(re.search(row, listing, re.MULTILINE), f"the volume {volume} is not released:\n{listing}")
 
 
 def read_realm(release: Release) -> str:

@@ -5,7 +5,6 @@ import json
 from commands import attempt, check, eventually, output, run
 from load import create_conversations
 from release import NAME, TENANT, Release
-
 from steps import backup, installation
 
 

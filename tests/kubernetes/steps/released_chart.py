@@ -3,7 +3,6 @@
 from commands import check
 from readiness import check_image, rolling_replacement
 from release import CHART, NAME
-
 from steps import installation
 from steps.refusals import check_refused
 from steps.replicas import REPLICAS, await_spread

@@ -2,7 +2,6 @@
 
 from commands import check, eventually, output
 from readiness import one_unready_at_most
-
 from steps import installation
 from steps.membership import check_removed
 

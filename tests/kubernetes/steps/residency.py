@@ -2,7 +2,6 @@
 
 from commands import check, eventually
 from release import pod_name
-
 from steps.membership import check_removed
 
 REGION = "us-east1"

@@ -3,10 +3,9 @@
 from commands import check, eventually
 from namespace import name_of
 from release import claim_name
-from volumes import killed, volume_of, wipe
-
 from steps.membership import check_claims_kept, check_removed
 from steps.refusals import check_refused
+from volumes import killed, volume_of, wipe
 
 
 def lose_volume(release):

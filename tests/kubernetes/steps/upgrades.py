@@ -2,7 +2,6 @@
 
 from commands import check
 from readiness import check_image, rolling_replacement
-
 from steps.backup import with_backups
 
 
