@@ -11,7 +11,7 @@ use eunoe_core::control::BackupSetKind;
 use crate::bucket::{REALM, access_key, build_snapshot, free_port, header, location, program, source};
 
 /// As in scripts/tools/moto.sh.
-const VERSION: &str = "5.2.5";
+const VERSION: &str = "5.2.7";
 
 struct Moto {
     process: Child,
