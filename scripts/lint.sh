@@ -12,9 +12,9 @@ scripts/tools/buf.sh lint
 scripts/tools/deny.sh
 scripts/tools/actionlint.sh
 . scripts/tools/python-tool.sh
-python_tool ruff 0.14.0 ruff
+python_tool ruff 0.17.9 ruff
 "$venv/bin/ruff" check --no-cache scripts tests/kubernetes
-python_tool mypy 1.18.2 mypy
+python_tool mypy 2.5.0 mypy
 "$venv/bin/python" -m mypy --strict --cache-dir /dev/null scripts
 python3 -B -m unittest discover -q -s scripts/docs
 python3 -B scripts/docs/links.py
