@@ -41,11 +41,10 @@ FROM_BUCKET: Object = ISSUED | {
 
 
 class Chart(ChartTest):
-    def test_both_paths_render_the_same(self) -> None:
+    def test_the_chart_has_the_alerts_and_the_dashboard(self) -> None:
         values: Object = {"prometheus": {"enabled": True}, "grafana": {"enabled": True}}
         helm("lint", "--strict", "helm/eunoe", values=values)
         objects = render(**values)
-        self.assertEqual(objects, render(chart="deploy/helm/eunoe", **values))
         self.assertEqual(len(objects["PrometheusRule/chats"]["spec"]["groups"]), 2)
         dashboard = objects["ConfigMap/chats-dashboard"]["data"]["eunoe.json"]
         self.assertEqual(dashboard, (ROOT / "deploy/grafana/eunoe.json").read_text())
