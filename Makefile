@@ -56,7 +56,7 @@ soak-disks: ## Repeat the crash, power-loss and disk-fault tests (EUNOE_SOAK_MIN
 upgrade: ## Upgrade a cluster under load, node by node, from another release (FROM=tag)
 	@scripts/test/upgrade.sh $(FROM)
 
-compat: ## Check that programs and data of the last release still work
+compat: ## Check what the last release's manual shows, and the data of all releases
 	@scripts/compat/check.sh
 
 reference: build ## Regenerate the reference for the CLI, the configuration, errors and OpenAPI

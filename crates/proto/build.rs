@@ -41,17 +41,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     tonic_prost_build::configure()
         .bytes(".")
         .btree_map(".")
-        // prost derives neither for a message with a list of messages, and earlier releases have both.
-        .message_attribute(".eunoe.cluster.v1.Survival", "#[derive(Eq, Hash)]")
-        .message_attribute(".eunoe.peer.v1.PingResponse", "#[derive(Eq, Hash)]")
-        .message_attribute(".eunoe.accountability.v1.BreachReport", "#[derive(Eq, Hash)]")
-        .message_attribute(
-            ".eunoe.accountability.v1.GetBreachReportResponse",
-            "#[derive(Eq, Hash)]",
-        )
-        .message_attribute(".eunoe.record.v1.AuditEvent", "#[derive(Eq, Hash)]")
-        .message_attribute(".eunoe.record.v1.AuditSpoolEntry", "#[derive(Eq, Hash)]")
-        .enum_attribute(".eunoe.record.v1.AuditSpoolEntry.change", "#[derive(Eq, Hash)]")
         .codec_path("crate::codec::SizedCodec")
         .extern_path(".google.rpc.Status", "::tonic_types::Status")
         // Skip the derived `Debug`, which could leak content into log output. See lib.rs.

@@ -1,4 +1,4 @@
-# docker build -f deploy/docker/Dockerfile -t eunoe:0.4.0 .
+# docker build -f deploy/docker/Dockerfile -t eunoe:0.5.0 .
 # `--target prebuilt` copies the three programs from target/release instead of building them.
 # scripts/setup.sh names the packages of Debian 12. What is built there also runs on later releases.
 ARG BUILD_IMAGE=rust:1.100-bookworm

@@ -14,7 +14,7 @@ from urllib.parse import unquote
 import markup
 from repository import ROOT, Files, line_number, report, tracked_files
 
-SKIPPED = ("scripts/docs/test_checks.py", "data/sample", "compat/src/gen/")
+SKIPPED = ("scripts/docs/test_checks.py", "data/sample")
 RULES_PAGE = "docs/design/erasure.md"
 LINK = re.compile(r'\]\(<?([^)\s>]+)>?(?: "[^"]*")?\)|^\[[^]^]+\]: +(\S+)|\b(?:src|href)="([^"]+)"', re.MULTILINE)
 CITATION = re.compile(r"(?<![\w/.-])(?:\.\./)*(docs/[\w/.-]+\.md(?:#[\w-]+)?)")
@@ -76,7 +76,8 @@ class Checker:
                     for path in _expand(cited["path"]):
                         yield from self._target(span.start(), path + (cited["anchor"] or ""))
             for name in LONG_NAME.findall(span["code"]):
-                if name not in self.names:
+                # The release notes also name what is gone.
+                if name not in self.names and page != "CHANGELOG.md":
                     yield span.start(), f"no source file contains {name}"
 
     def _is_repository_path(self, path: str) -> bool:

@@ -209,7 +209,6 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "eunoe-vault",
         ],
     ),
-    ("eunoe-compat", &["eunoe-proto", "eunoe-evidence", "eunoe-client"]),
     ("eunoe-conformance", &["eunoe-client"]),
     // Runs the programs as processes, so it needs no storage or serving code.
     ("eunoe-harness", &["eunoe-core", "eunoe-client"]),
