@@ -1,7 +1,5 @@
 //! A tenant's processing policy, and consents under it.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-
 use eunoe_client::types::{
     ConsentMethod, Controller, CreateConversationRequest, LegalBasis, Notice, ProcessingPolicy, Purpose,
     PutProcessingPolicyRequest, RecordConsentRequest, RecordNoticeShownRequest, StartConversationRequest,
@@ -54,28 +52,17 @@ fn policy(basis: LegalBasis) -> ProcessingPolicy {
 }
 
 /// Creates a conversation whose visitor has seen the notice and consented to [`PURPOSE`], and returns its id.
-/// `takes_steps` is set for an earlier build, which needs three calls.
-pub async fn start(
-    client: &Client,
-    conversation: CreateConversationRequest,
-    takes_steps: &AtomicBool,
-) -> Result<String, ClientError> {
-    if !takes_steps.load(Ordering::Relaxed) {
-        let request = StartConversationRequest {
-            conversation: Some(conversation.clone()),
-            notice: NOTICE.into(),
-            notice_version: 1,
-            consented_purposes: vec![PURPOSE.into()],
-            method: ConsentMethod::Checkbox.into(),
-            ..Default::default()
-        };
-        match client.start_conversation(request).await {
-            Err(error) if error.reason == "UNIMPLEMENTED" => takes_steps.store(true, Ordering::Relaxed),
-            started => return Ok(started?.conversation.unwrap_or_default().id),
-        }
-    }
-    consent(client, &conversation.participants[0].subject, PURPOSE).await?;
-    Ok(client.create_conversation(conversation).await?.conversation.id)
+pub async fn start(client: &Client, conversation: CreateConversationRequest) -> Result<String, ClientError> {
+    let request = StartConversationRequest {
+        conversation: Some(conversation),
+        notice: NOTICE.into(),
+        notice_version: 1,
+        consented_purposes: vec![PURPOSE.into()],
+        method: ConsentMethod::Checkbox.into(),
+        ..Default::default()
+    };
+    let started = client.start_conversation(request).await?;
+    Ok(started.conversation.unwrap_or_default().id)
 }
 
 /// Records that a person saw the notice and consented to a purpose.

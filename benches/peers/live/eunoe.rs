@@ -1,7 +1,7 @@
 //! The live chat on Eunoe. Its purpose needs consent.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use eunoe_benches::cases::PURPOSE;
@@ -40,7 +40,6 @@ pub(crate) struct Population {
 
 struct People {
     next: AtomicUsize,
-    takes_steps: AtomicBool,
     /// Whether each conversation has an agent, who answers and watches.
     has_agents: bool,
 }
@@ -88,7 +87,6 @@ impl Population {
         let mut ids = Vec::with_capacity(conversations);
         let people = Arc::new(People {
             next: AtomicUsize::new(conversations),
-            takes_steps: AtomicBool::new(false),
             has_agents,
         });
         if has_agents {
@@ -119,8 +117,6 @@ impl Population {
         cluster: &'a Cluster,
         kind: Subscribers,
     ) -> Result<LiveChat<'a>, Failure> {
-        // The nodes may run another build by now.
-        self.people.takes_steps.store(false, Ordering::Relaxed);
         // A subscription stays on the node that led its group when it started.
         cluster.until_leaders_are_settled().await;
         let mut tasks = JoinSet::new();
@@ -261,7 +257,7 @@ impl People {
         request
             .participants
             .extend(self.has_agents.then(|| agent(number)));
-        Ok((number, start(client, request, &self.takes_steps).await?))
+        Ok((number, start(client, request).await?))
     }
 }
 

@@ -17,7 +17,7 @@ use crate::files;
 use crate::options::Global;
 use crate::output;
 
-/// The contents of a context file. Programs up to 0.2.0 refuse unknown keys, so no further key may be written.
+/// The contents of a context file.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ContextFile {
     /// `host:port` of the nodes' client services.

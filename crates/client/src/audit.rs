@@ -26,17 +26,6 @@ fn stub(channel: Connection) -> AuditServiceClient<Connection> {
     AuditServiceClient::new(channel).max_decoding_message_size(REPORT_BYTES_MAX)
 }
 
-/// Whether a request has a filter that release 0.3.0 does not know.
-fn has_later_filter(request: &ListAuditEventsRequest) -> bool {
-    let known = ListAuditEventsRequest {
-        after: request.after.clone(),
-        tenant: request.tenant.clone(),
-        user: request.user.clone(),
-        ..ListAuditEventsRequest::default()
-    };
-    *request != known
-}
-
 impl<'a> Audit<'a> {
     pub(crate) fn new(client: &'a Client) -> Self {
         Self { client }
@@ -113,39 +102,22 @@ impl<'a> Audit<'a> {
     }
 
     /// Returns the next audit events. Requires the role auditor, or dpo for one tenant.
-    ///
-    /// # Errors
-    ///
-    /// `UNIMPLEMENTED` if the node's release ignores one of the filters, because it would return other events too.
     pub async fn events(
         &self,
         request: ListAuditEventsRequest,
     ) -> Result<ListAuditEventsResponse, ClientError> {
-        let rpc = |channel, request: tonic::Request<ListAuditEventsRequest>| async move {
-            let needs_all_filters = has_later_filter(request.get_ref());
-            let response = stub(channel).list_audit_events(request).await?;
-            match needs_all_filters && !response.get_ref().all_filters_applied {
-                true => Err(tonic::Status::unimplemented(
-                    "this filter of audit events needs nodes of 0.4.0 or later",
-                )),
-                false => Ok(response),
-            }
-        };
+        let rpc = |channel, request| async move { stub(channel).list_audit_events(request).await };
         self.client.call(Repeat::Safe, request, rpc).await
     }
 
-    /// Leaves an audit event for an export of the client's tenant, unless the node's release has no such events.
+    /// Leaves an audit event for an export of the client's tenant.
     pub async fn announce_export(&self) -> Result<(), ClientError> {
         let tenant = self.client.tenant().to_owned();
         let rpc = |channel, request| async move { stub(channel).announce_export(request).await };
-        match self
+        let answer = self
             .client
-            .call(Repeat::Safe, AnnounceExportRequest { tenant }, rpc)
-            .await
-        {
-            Err(error) if !error.is_unimplemented() => Err(error),
-            Ok(_) | Err(_) => Ok(()),
-        }
+            .call(Repeat::Safe, AnnounceExportRequest { tenant }, rpc);
+        answer.await.map(drop)
     }
 
     /// Rotates the key that signs the transparency log, starting with the next epoch. Requires the operator

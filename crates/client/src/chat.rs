@@ -76,7 +76,6 @@ impl Client {
     /// Appends one message. Generates a random request id if it is empty. See also
     /// [`Self::with_batched_appends`].
     pub async fn append(&self, mut message: MessageInput) -> Result<Ack, ClientError> {
-        self.check_version(std::slice::from_ref(&message)).await?;
         ensure_request_id(&mut message.request_id);
         let mut state = CallState::within(self.timeouts().call);
         if let Some(senders) = self.batches() {
@@ -181,9 +180,6 @@ impl Client {
         &self,
         mut request: proto::EditMessageRequest,
     ) -> Result<proto::EditMessageResponse, ClientError> {
-        if request.expected_edits.is_some() {
-            self.require_expected_edits().await?;
-        }
         request.tenant = self.tenant().to_owned();
         ensure_request_id(&mut request.request_id);
         let rpc = |channel, request| async move { chat(channel).edit_message(request).await };

@@ -3,7 +3,6 @@
 
 use std::future::Future;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
 use eunoe_proto::chat::chat_service_client::ChatServiceClient;
@@ -32,7 +31,6 @@ struct Inner {
     channels: Channels,
     tenant: String,
     timeouts: Timeouts,
-    cluster_version: AtomicU32,
 }
 
 pub(crate) type ChatClient = ChatServiceClient<Connection>;
@@ -53,7 +51,6 @@ impl Client {
                 channels,
                 tenant,
                 timeouts,
-                cluster_version: AtomicU32::new(0),
             }),
             traceparent: None,
             batches: None,
@@ -134,11 +131,6 @@ impl Client {
             request.metadata_mut().insert("traceparent", traceparent.clone());
         }
         request
-    }
-
-    /// The highest cluster version that is confirmed. The cluster's never decreases.
-    pub(crate) fn known_version(&self) -> &AtomicU32 {
-        &self.inner.cluster_version
     }
 
     /// Returns the audit API.

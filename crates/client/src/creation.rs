@@ -1,7 +1,5 @@
 //! The calls that create conversations.
 
-use std::sync::atomic::Ordering;
-
 use eunoe_proto::chat::{
     Conversation, CreateConversationRequest, CreateConversationResponse, CreateConversationsRequest,
     create_result,
@@ -29,21 +27,19 @@ pub struct Created {
     pub created: bool,
 }
 
+fn created(reply: CreateConversationResponse) -> Result<Created, ClientError> {
+    Ok(Created {
+        conversation: present(reply.conversation)?,
+        created: reply.created,
+    })
+}
+
 impl Client {
     /// Creates a conversation for the client's tenant. Generates a random request id if it is empty.
     pub async fn create_conversation(
         &self,
-        request: CreateConversationRequest,
-    ) -> Result<Created, ClientError> {
-        Ok(self.import_conversation(request).await?.0)
-    }
-
-    /// Like [`Self::create_conversation`], and also returns whether the cluster stored the request's
-    /// `origin`.
-    pub async fn import_conversation(
-        &self,
         mut request: CreateConversationRequest,
-    ) -> Result<(Created, bool), ClientError> {
+    ) -> Result<Created, ClientError> {
         request.tenant = self.tenant().to_owned();
         ensure_request_id(&mut request.request_id);
         let reply = self
@@ -51,24 +47,15 @@ impl Client {
                 chat(channel).create_conversation(request).await
             })
             .await?;
-        self.created(reply)
+        created(reply)
     }
 
     /// Creates any number of conversations with few calls, and returns each one's result in order. Each is retried as
     /// by [`Self::create_conversation`].
     pub async fn create_conversations(
         &self,
-        requests: Vec<CreateConversationRequest>,
-    ) -> Vec<Result<Created, ClientError>> {
-        let results = self.import_conversations(requests).await.into_iter();
-        results.map(|result| Ok(result?.0)).collect()
-    }
-
-    /// Like [`Self::create_conversations`], with the results of [`Self::import_conversation`].
-    pub async fn import_conversations(
-        &self,
         mut requests: Vec<CreateConversationRequest>,
-    ) -> Vec<Result<(Created, bool), ClientError>> {
+    ) -> Vec<Result<Created, ClientError>> {
         for request in &mut requests {
             request.tenant.clear();
             ensure_request_id(&mut request.request_id);
@@ -82,22 +69,19 @@ impl Client {
                 bytes <= BATCH_BYTES_MAX
             });
             let (batch, later) = rest.split_at(fitting.count().max(1));
-            results.extend(self.import_batch(batch).await);
+            results.extend(self.create_batch(batch).await);
             rest = later;
         }
         results
     }
 
-    async fn import_batch(
-        &self,
-        batch: &[CreateConversationRequest],
-    ) -> Vec<Result<(Created, bool), ClientError>> {
+    async fn create_batch(&self, batch: &[CreateConversationRequest]) -> Vec<Result<Created, ClientError>> {
         let request = CreateConversationsRequest {
             tenant: self.tenant().to_owned(),
             conversations: batch.to_vec(),
         };
         let rpc = |channel, request| async move { chat(channel).create_conversations(request).await };
-        let alone = |request: &CreateConversationRequest| Box::pin(self.import_conversation(request.clone()));
+        let alone = |request: &CreateConversationRequest| Box::pin(self.create_conversation(request.clone()));
         let state = CallState::within(self.timeouts().call);
         let (results, earlier) = match self
             .call_with_earlier_outcome(state, None, Repeat::Safe, request, rpc)
@@ -105,8 +89,6 @@ impl Client {
         {
             Ok((reply, earlier)) if reply.results.len() == batch.len() => (reply.results, earlier),
             Ok(_) => return vec![Err(ClientError::protocol_violation("a batch lacks results")); batch.len()],
-            // A node of an earlier release.
-            Err(error) if error.is_unimplemented() => return join_all(batch.iter().map(alone)).await,
             Err(error) => return vec![Err(error); batch.len()],
         };
         let results = results
@@ -114,7 +96,7 @@ impl Client {
             .zip(batch)
             .map(|(result, request)| async move {
                 match present(result.result)? {
-                    create_result::Result::Stored(reply) => self.created(reply),
+                    create_result::Result::Stored(reply) => created(reply),
                     create_result::Result::Error(status) => {
                         match ClientError::from_rpc(&status).after(earlier) {
                             error if error.is_retryable() => {
@@ -128,21 +110,8 @@ impl Client {
         join_all(results).await
     }
 
-    fn created(&self, reply: CreateConversationResponse) -> Result<(Created, bool), ClientError> {
-        // Origins and private notes need the same cluster version, so an import needs no further check.
-        if reply.origin_stored {
-            self.known_version()
-                .fetch_max(crate::versions::NOTES_VERSION, Ordering::Relaxed);
-        }
-        let created = Created {
-            conversation: present(reply.conversation)?,
-            created: reply.created,
-        };
-        Ok((created, reply.origin_stored))
-    }
-
     /// Records that a conversation's first visitor was shown a notice and consented, and creates the conversation.
-    /// Generates a random request id if the conversation's is empty. Every node must run a release that has this call.
+    /// Generates a random request id if the conversation's is empty.
     pub async fn start_conversation(
         &self,
         mut request: StartConversationRequest,

@@ -75,11 +75,6 @@ impl ClientError {
         }
     }
 
-    /// The cluster's version is too old for the call, which was not sent.
-    pub(crate) fn upgrade_under_way(message: &'static str) -> Self {
-        Self::local(ErrorCode::FailedPrecondition, "UPGRADE_UNDER_WAY", message)
-    }
-
     /// The content that the caller supplied cannot be read.
     pub(crate) fn unreadable(message: impl Into<Cow<'static, str>>) -> Self {
         Self::local(ErrorCode::InvalidArgument, "UNREADABLE_CONTENT", message)
@@ -125,11 +120,6 @@ impl ClientError {
     /// Whether [`Self::interrupted`] created this error.
     pub(crate) fn is_interrupted(&self) -> bool {
         self.reason == INTERRUPTED
-    }
-
-    /// Whether the node does not know the call, because it runs an older release.
-    pub(crate) fn is_unimplemented(&self) -> bool {
-        self.reason == reason_of(Code::Unimplemented)
     }
 
     /// The connection or the node failed while the request was in flight.

@@ -57,7 +57,6 @@ mod stream;
 mod tail;
 mod tls;
 mod verdict;
-mod versions;
 
 pub use attachments::Download;
 pub use audit::Audit;

@@ -157,9 +157,6 @@ impl MessagePages {
         let Some(request) = &self.request else {
             return Ok(None);
         };
-        if let Some(View::RepliesTo(_)) = request.view {
-            self.client.require_parents().await?;
-        }
         let rpc = |channel, request| async move { chat(channel).list_messages(request).await };
         let client = &self.client;
         let hint_key = hint_key_of(request);

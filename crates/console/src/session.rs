@@ -85,23 +85,9 @@ impl Session {
             let client = operator_client(&global, None).await?;
             Ok::<_, Problem>(client.cluster().describe_caller().await?)
         });
-        let (tenant, has_subject) = match described.await {
-            Ok(caller) => (
-                Some(caller.tenant).filter(|it| !it.is_empty()),
-                caller.has_subject,
-            ),
-            // A node of 0.2.0 has accepted the token before it looked for the method.
-            Err(problem) if problem.reason == "UNIMPLEMENTED" => {
-                let claims = claims(&self.user.token)?;
-                (
-                    claims["tenant"].as_str().map(str::to_owned),
-                    !claims["sub"].is_null(),
-                )
-            }
-            Err(problem) => return Err(problem.line()),
-        };
-        self.user.tenant = tenant;
-        match has_subject {
+        let caller = described.await.map_err(|problem| problem.line())?;
+        self.user.tenant = Some(caller.tenant).filter(|it| !it.is_empty());
+        match caller.has_subject {
             true => Ok(()),
             false => Err(
                 "the token lacks the claim that the nodes' `subject_claim` names, so no record would \

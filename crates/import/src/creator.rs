@@ -11,8 +11,7 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 const CALLS_MAX: usize = 3;
 const BATCH_MAX: usize = 128;
 
-/// A conversation, and whether the cluster stored its origin.
-type Outcome = Result<(Created, bool), ClientError>;
+type Outcome = Result<Created, ClientError>;
 type Waiting = (CreateConversationRequest, oneshot::Sender<Outcome>);
 
 /// The handle to a task that ends when this is dropped.
@@ -45,7 +44,7 @@ async fn dispatch(client: Client, mut waiting: mpsc::Receiver<Waiting>) {
         }
         tokio::spawn(async move {
             let (requests, callers): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
-            let outcomes = Box::pin(client.import_conversations(requests)).await;
+            let outcomes = Box::pin(client.create_conversations(requests)).await;
             for (caller, outcome) in callers.into_iter().zip(outcomes) {
                 // A caller is gone only if the import has ended.
                 let _gone = caller.send(outcome);

@@ -17,7 +17,7 @@ const NOT_LINKED: Warning = (
 );
 const DETAILS_LEFT_OUT: Warning = (
     "detail_purposes",
-    "has labels, fields or a title that may be left out; they need upgraded nodes, and a permitted purpose that has never ended for the person",
+    "has labels, fields or a title that may be left out; they need a permitted purpose that has never ended for the person",
 );
 const CLOSED_NOW: Warning = (
     "closed_at",
@@ -101,7 +101,6 @@ impl Ending {
                 per_purpose: true,
                 ..Default::default()
             };
-            // Release 0.2.0 ignores all but a conversation's first such call, and names no purposes.
             let stored = accepted(client.update_conversation(request).await)?.and_then(|it| it.conversation);
             let is_stored =
                 stored.is_some_and(|it| it.detail_purposes.iter().any(|it| it.purpose == details.purpose));

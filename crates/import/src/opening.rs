@@ -2,7 +2,7 @@
 //! attachments.
 
 use std::io::{Cursor, Read as _};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use eunoe_cli_common::encoding::hex;
 use eunoe_cli_common::failure::Failure;
@@ -29,9 +29,6 @@ const UPLOADS_MAX: usize = 8;
 const AFTER_LOSS: &str = "may bring redacted or corrected text back if it was imported before the cluster's restore or \
                           recovery: repeat the changes that were made after the last export of the key trees, or before \
                           release 0.4.0";
-/// The warning for a line whose origin is not stored.
-const NOT_REMEMBERED: &str = "is not remembered until the cluster is fully upgraded; after an erasure, \
-                              importing it without --erased would store it again";
 const CONTINUED: &str = "is closed in the file, but stays open because it has other messages in the cluster";
 const DESK_KEPT: &str =
     "keeps its assignee, participants, labels and fields because it has other messages in the cluster";
@@ -45,8 +42,6 @@ pub(super) struct Opener {
     now: Millis,
     /// Read when the first conversation needs them.
     retentions: OnceCell<Vec<Retention>>,
-    /// Whether the cluster stores times and private notes. The first creation reveals it.
-    stores_history: OnceLock<bool>,
     uploads: Semaphore,
     /// Whether `--erased` was given.
     pub(super) omits_erased: bool,
@@ -61,15 +56,9 @@ impl Opener {
             tally,
             now,
             retentions: OnceCell::new(),
-            stores_history: OnceLock::new(),
             uploads: Semaphore::new(UPLOADS_MAX),
             omits_erased: false,
         }
-    }
-
-    /// Returns whether a creation has revealed what the cluster stores.
-    pub(super) fn knows_the_cluster(&self) -> bool {
-        self.stores_history.get().is_some()
     }
 
     /// Returns `None` for a conversation that has expired or was erased.
@@ -149,27 +138,11 @@ impl Opener {
 
     /// Creates or finds the conversation. Returns `None` if it was imported before and has been erased.
     async fn create(&self, chat: &Chat) -> Result<Option<(Conversation, bool)>, Failure> {
-        // An older cluster would ignore the fields, and show a private note to the visitor.
-        let has_history =
-            chat.has_times() || chat.desk != Desk::default() || chat.turns.iter().any(|turn| turn.is_private);
-        let unsupported = || {
-            let what = match chat.desk == Desk::default() {
-                true => "times or private notes",
-                false => "assignees, former participants, labels or fields",
-            };
-            Failure::local(format!(
-                "{}: the cluster cannot store {what} until it is fully upgraded",
-                chat.place
-            ))
-        };
-        if has_history && self.stores_history.get() == Some(&false) {
-            return Err(unsupported());
-        }
         let request = CreateConversationRequest {
             omits_erased: self.omits_erased,
             ..create_request(chat, &self.purpose)
         };
-        let (created, origin_stored) = match self.creator.create(request).await? {
+        let created = match self.creator.create(request).await? {
             Ok(reply) => reply,
             Err(error) if error.reason == "ORIGIN_ERASED" => return Ok(None),
             Err(error) if error.reason == "CONVERSATION_DIFFERS" && chat.has_derived_ref => {
@@ -178,15 +151,8 @@ impl Opener {
             }
             Err(error) => return Err(at(chat.place, error)),
         };
-        self.stores_history.get_or_init(|| origin_stored);
         if created.created {
             self.tally.conversation_created();
-        }
-        if !origin_stored {
-            if has_history {
-                return Err(unsupported());
-            }
-            self.tally.warnings().add(chat.place, "line", NOT_REMEMBERED);
         }
         if created.conversation.after_loss {
             self.tally.warnings().add(chat.place, "line", AFTER_LOSS);

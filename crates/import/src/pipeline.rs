@@ -51,14 +51,8 @@ impl Pipeline {
     pub(super) async fn run(mut self, mut chats: Receiver<Chat>) -> Result<(), Failure> {
         let mut more = true;
         while more || !self.opening.is_empty() {
-            // A cluster that cannot store times is left with at most one empty conversation.
-            let opening_max = if self.opener.knows_the_cluster() {
-                OPENING_MAX
-            } else {
-                1
-            };
             tokio::select! {
-                chat = chats.recv(), if more && self.opening.len() < opening_max => match chat {
+                chat = chats.recv(), if more && self.opening.len() < OPENING_MAX => match chat {
                     Some(chat) => self.open(chat),
                     None => more = false,
                 },

@@ -37,7 +37,7 @@ pub(super) fn obstacle(
 }
 
 /// Returns why the pod of `next` must not be replaced now. The cluster decides that. Voters are counted here only if
-/// it runs 0.2.0, does not know the node, or is too small for any restart.
+/// it does not know the node, or is too small for any restart.
 pub(super) fn restart_obstacle(
     manager: &Manager,
     workloads: &Workloads,

@@ -22,9 +22,6 @@ impl Client {
     /// `EARLIER_REFUSED` if they were not sent, so that retrying them cannot reorder the conversation.
     /// `ALREADY_EXPIRED` affects only its own message.
     pub async fn append_many(&self, mut messages: Vec<MessageInput>) -> Vec<Result<Ack, ClientError>> {
-        if let Err(error) = self.check_version(&messages).await {
-            return vec![Err(error); messages.len()];
-        }
         messages
             .iter_mut()
             .for_each(|message| ensure_request_id(&mut message.request_id));

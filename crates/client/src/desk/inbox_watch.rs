@@ -103,11 +103,6 @@ impl InboxWatch {
     async fn step(&mut self) -> Result<Option<WatchInboxResponse>, ClientError> {
         let rpc = |connection, request| async move { stub(connection).watch_inbox(request).await };
         let response = self.stream.receive(&self.request, rpc).await?;
-        if self.request.heads_only && response.time.is_none() {
-            return Err(ClientError::upgrade_under_way(
-                "this node cannot report heads until it is upgraded",
-            ));
-        }
         // The caller must be able to save the position at which such a watch starts.
         let is_start = self.request.heads_only && self.request.position.is_empty();
         if !response.position.is_empty() {

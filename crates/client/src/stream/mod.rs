@@ -44,7 +44,6 @@ impl Default for StreamOptions {
 /// If the connection fails, all unacknowledged messages are resent in order with the same request ids. Once a
 /// message is rejected, this appender rejects all later messages of the same conversation.
 pub struct StreamAppender {
-    client: Client,
     entries: Option<mpsc::Sender<Entry>>,
     window: Arc<Semaphore>,
     bytes: Arc<Semaphore>,
@@ -72,7 +71,6 @@ impl Client {
         let (sender, receiver) = mpsc::channel(window);
         let driver = tokio::spawn(Driver::new(self.clone(), receiver, window).run());
         StreamAppender {
-            client: self.clone(),
             entries: Some(sender),
             window: Arc::new(Semaphore::new(window)),
             bytes: Arc::new(Semaphore::new(bytes_max)),
@@ -86,7 +84,6 @@ impl StreamAppender {
     /// Waits for capacity in the window, then queues the message. Generates a random request id if it is
     /// empty.
     pub async fn send(&mut self, mut message: MessageInput) -> Result<PendingAck, ClientError> {
-        self.client.check_version(std::slice::from_ref(&message)).await?;
         ensure_request_id(&mut message.request_id);
         let size = u32::try_from(message.encoded_len().clamp(1, self.bytes_max)).unwrap_or(u32::MAX);
         let closed = "the window is never closed while the appender exists";

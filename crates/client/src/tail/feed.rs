@@ -183,7 +183,6 @@ impl Feed {
         match report {
             Some(Report::Events { node, events }) => {
                 self.routes[node].is_failing = false;
-                self.routes[node].outdated_at = None;
                 self.events = events.into_iter();
                 self.events_node = node;
             }
@@ -199,9 +198,7 @@ impl Feed {
             return;
         };
         let order = self.client.channels().order(entry.avoid, entry.hint_key());
-        let current = order.iter().find(|&&node| !self.routes[node].is_outdated());
-        let node = current.copied().unwrap_or(order[0]);
-        self.routes[node].backlog.push_back(id);
+        self.routes[order[0]].backlog.push_back(id);
     }
 
     /// Sends the first subscription of a backlog, unless its leader has become known while it waited.
@@ -216,7 +213,6 @@ impl Feed {
         if let Some(leader) = entry.hint_key().and_then(|key| channels.leader(key))
             && leader != node
             && Some(leader) != entry.avoid
-            && !self.routes[leader].is_outdated()
         {
             self.routes[leader].backlog.push_back(id);
             return;
@@ -292,9 +288,6 @@ impl Feed {
             return;
         };
         let route = &mut self.routes[leader];
-        if route.is_outdated() {
-            return;
-        }
         entry.has_moved = true;
         // The subscription keeps running here until the leader is known to be reachable.
         if route.arrivals.is_empty() {
@@ -320,7 +313,7 @@ impl Feed {
     }
 
     /// Handles the end of a stream for all of its subscriptions.
-    fn recover_stream(&mut self, node: usize, link: u64, mut error: ClientError) {
+    fn recover_stream(&mut self, node: usize, link: u64, error: ClientError) {
         let route = &mut self.routes[node];
         if route.link.as_ref().is_none_or(|open| open.number != link) {
             return;
@@ -329,18 +322,6 @@ impl Feed {
         if error.is_interrupted() {
             // An unresponsive node may still hold its connection, and be named as the leader.
             self.client.channels().penalise(node);
-        } else if error.is_unimplemented() {
-            route.outdated_at = Some(Instant::now());
-            if !self.routes.iter().all(Route::is_outdated) {
-                for id in ids {
-                    self.entries.entry(id).and_modify(|entry| entry.seat = None);
-                    self.place(id);
-                }
-                return;
-            }
-            error = ClientError::upgrade_under_way(
-                "no node serves TailConversations; upgrade the cluster, or use one tail per conversation",
-            );
         }
         for id in ids {
             self.retry(id, node, error.clone());

@@ -1,16 +1,11 @@
 //! The part of a feed that belongs to one node: its stream, and the subscriptions on it or waiting for it.
 
 use std::collections::{HashMap, VecDeque};
-use std::time::Duration;
-
-use tokio::time::Instant;
 
 use super::link::{Change, Link};
 
 /// Maximum subscriptions without a first event on one stream. It paces a mass reconnection.
 const UNANSWERED_MAX: usize = 4_000;
-/// How long a node of an older release is tried last.
-const OUTDATED_FOR: Duration = Duration::from_secs(60);
 
 /// Identifies a subscription within its [`crate::Feed`]. It is never used again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -38,17 +33,11 @@ pub(super) struct Route {
     pub(super) arrivals: Vec<(SubscriptionId, u64)>,
     /// Whether a stream was lost and no event has arrived since.
     pub(super) is_failing: bool,
-    /// When the node last answered that it lacks the RPC.
-    pub(super) outdated_at: Option<Instant>,
 }
 
 impl Route {
     pub(super) fn is_ready_to_send(&self) -> bool {
         self.unanswered < UNANSWERED_MAX && !self.backlog.is_empty()
-    }
-
-    pub(super) fn is_outdated(&self) -> bool {
-        self.outdated_at.is_some_and(|at| at.elapsed() < OUTDATED_FOR)
     }
 
     /// Frees a seat, and notifies the node. A node ignores the id if it has ended the subscription itself.

@@ -1,4 +1,4 @@
-//! `Feed` against nodes that fail, stop responding or are of an older release.
+//! `Feed` against nodes that fail or stop responding.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
@@ -160,19 +160,4 @@ async fn a_subscription_follows_each_later_leader_from_its_position() {
     let (nodes, starts) = subscribed(&cluster);
     assert_eq!(nodes, [first, second, first]);
     assert_eq!(starts[1..], ["position:2", "position:3"]);
-}
-
-#[tokio::test]
-async fn nodes_of_an_older_release_are_skipped_until_none_is_left() {
-    let cluster = Cluster::start(3).await;
-    let client = cluster.client().await;
-    for (outdated, expected) in [(2, "closed"), (3, "UPGRADE_UNDER_WAY")] {
-        *cluster.state.feeds.outdated.lock().unwrap() = cluster.endpoints[..outdated].to_vec();
-        let mut feed = client.feed();
-        let ids = [(); 3].map(|()| subscribe(&mut feed));
-        let seen = drain(&mut feed).await;
-        for id in ids {
-            assert_eq!(seen[&id], [expected]);
-        }
-    }
 }

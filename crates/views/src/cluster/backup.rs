@@ -145,12 +145,7 @@ pub fn survival_text(survival: &Survival) -> Vec<String> {
             list(absent)
         ),
     };
-    // Failure domains can be larger than sites. Nodes of 0.2.0 report only sites.
-    let shares = survival.tolerances.iter().find(|it| it.group.is_none());
-    let sites = match shares
-        .map_or(&survival.fatal_sites, |it| &it.fatal_domains)
-        .as_slice()
-    {
+    let sites = match survival.fatal_sites.as_slice() {
         [] => "no single site holds so many vaults that losing it would lose all data".to_owned(),
         sites => {
             let sites: Vec<String> = sites.iter().map(|site| printable(site)).collect();

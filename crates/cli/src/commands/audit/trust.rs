@@ -153,7 +153,7 @@ fn gaps(records: &[Trusted], since_ms: Option<i64>) -> Vec<String> {
         }
     }
     if first_of_node.is_empty() {
-        return vec!["no trust is recorded; nodes record it once all of them run 0.4.0".to_owned()];
+        return vec!["no trust is recorded".to_owned()];
     }
     first_of_node.retain(|_, first| since_ms.is_some_and(|since| since < first.as_millisecond()));
     let warning = |(node, first)| format!("nothing is recorded of node {node} before {first:.0}");

@@ -39,9 +39,6 @@ pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Fa
         arguments.private,
     )?;
     let client = tenant_client(global).await?;
-    if arguments.time.is_some() {
-        client.require_notes().await?;
-    }
     let (conversation_id, author) = resolve(&client, global, arguments.which, kind, arguments.author).await?;
     let purpose = &global.purpose;
     let text = arguments.text;

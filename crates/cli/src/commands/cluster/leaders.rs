@@ -48,8 +48,8 @@ pub(super) async fn transfer(
     }
     if !transferred.pinned {
         output::note(
-            "the transfer was not recorded, so the preferred leader gets the group back: that needs cluster version 18 \
-             and a quorum of the control group",
+            "the transfer was not recorded, so the preferred leader gets the group back: that needs a quorum of the \
+             control group",
         );
     }
     Ok(())

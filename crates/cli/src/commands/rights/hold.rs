@@ -149,7 +149,7 @@ pub(crate) async fn run(global: &Global, command: HoldCommand) -> Result<(), Fai
     }
 }
 
-/// Returns the deferred erasures, or warns. Nodes of an earlier release cannot list them.
+/// Returns the deferred erasures, or warns. A hold can be released without them.
 async fn deferred_erasures(global: &Global, client: &Client) -> Vec<DeferredErasure> {
     deferred::list(client, false).await.unwrap_or_else(|error| {
         output::warn(

@@ -29,9 +29,7 @@ impl Inventory {
         let mut values = Vec::<StoredValues>::new();
         loop {
             let page = match client.get_inventory(request.clone()).await {
-                Err(error)
-                    if error.code == ErrorCode::PermissionDenied || error.reason == "UNIMPLEMENTED" =>
-                {
+                Err(error) if error.code == ErrorCode::PermissionDenied => {
                     return Ok(Self::default());
                 }
                 page => page?,

@@ -12,7 +12,7 @@ const CHANGED_IDS_MAX: usize = 1_000;
 const ERASED: &str = "conversations that were already erased, even if that can still be cancelled, and uploads \
     without a message are neither exported nor counted";
 const UNCOUNTED: &str = "conversations that were already erased or withheld as a whole, links, attributes, consents, \
-    restrictions and legal holds are neither exported nor counted: that needs the role platform and upgraded nodes";
+    restrictions and legal holds are neither exported nor counted: that needs the role platform";
 const ERASURES: &str = "content was erased, expired or became withheld during the export, and the output \
     may still contain it: export again";
 const BUSY: &str = "the tenant was still changing, so conversations that changed during the export \

@@ -79,20 +79,6 @@ fn a_line_that_was_imported_without_its_authors_adds_nothing() {
 }
 
 #[test]
-fn an_older_cluster_gets_no_times_or_private_notes() {
-    let cluster = Cluster::start();
-    cluster.store.forget_origins();
-    let file = cluster.file(&format!("{}\n{}", closed_chat("t"), closed_chat("u")));
-    let output = cluster.import(&file, &["--skip-bad"]);
-    assert_eq!(output.status.code(), Some(1));
-    assert!(String::from_utf8_lossy(&output.stderr).contains("fully upgraded"));
-    assert_eq!(
-        (cluster.store.inputs().len(), cluster.store.conversations()),
-        (0, (1, 0))
-    );
-}
-
-#[test]
 fn erased_authors_are_replaced_or_left_out() {
     let cluster = Cluster::start();
     let list = cluster.dir.path().join("erased.txt");

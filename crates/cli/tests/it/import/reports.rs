@@ -84,22 +84,6 @@ fn skipping_every_line_is_a_failure() {
 }
 
 #[test]
-fn a_cluster_that_stores_no_origin_causes_a_warning() {
-    let cluster = Cluster::start();
-    cluster.store.forget_origins();
-    let output = cluster.import(&cluster.file(&chat("a", 1)), &[]);
-    assert!(output.status.success());
-    let warning = &lines(&output.stdout)[0]["warnings"][0];
-    assert!(
-        warning["message"]
-            .as_str()
-            .unwrap()
-            .starts_with("is not remembered")
-    );
-    assert_eq!(warning["lines"], json!([1]));
-}
-
-#[test]
 fn a_dash_reads_standard_input() {
     let cluster = Cluster::start();
     let input = File::open(cluster.file(&chat("a", 3))).unwrap();

@@ -29,7 +29,6 @@ struct StoreData {
     /// Contents by request id, which also serves as the attachment's id.
     uploads: HashMap<String, Vec<u8>>,
     calls: u64,
-    forgets_origins: bool,
     drop_every: Option<u64>,
     refused_text: Option<String>,
 }
@@ -38,11 +37,6 @@ impl Store {
     /// Drops the response to every n-th batch after storing the batch.
     pub(crate) fn drop_responses(&self, every: u64) {
         self.0.lock().unwrap().drop_every = Some(every);
-    }
-
-    /// Behaves like a cluster that does not store origins yet.
-    pub(crate) fn forget_origins(&self) {
-        self.0.lock().unwrap().forgets_origins = true;
     }
 
     /// Rejects messages with this text.
@@ -156,12 +150,29 @@ pub(crate) fn unused<T>() -> RpcResult<T> {
 
 #[tonic::async_trait]
 impl ChatService for Chat {
-    /// As on a node of an earlier release, so that an import creates its conversations one by one.
     async fn create_conversations(
         &self,
-        _: Request<CreateConversationsRequest>,
+        request: Request<CreateConversationsRequest>,
     ) -> RpcResult<CreateConversationsResponse> {
-        unused()
+        let CreateConversationsRequest {
+            tenant,
+            conversations,
+        } = request.into_inner();
+        let mut results = Vec::new();
+        for conversation in conversations {
+            let request = CreateConversationRequest {
+                tenant: tenant.clone(),
+                ..conversation
+            };
+            let stored = self
+                .create_conversation(Request::new(request))
+                .await?
+                .into_inner();
+            results.push(CreateResult {
+                result: Some(create_result::Result::Stored(stored)),
+            });
+        }
+        Ok(Response::new(CreateConversationsResponse { results }))
     }
 
     async fn append_atomically(
@@ -197,7 +208,7 @@ impl ChatService for Chat {
         Ok(Response::new(CreateConversationResponse {
             conversation,
             created,
-            origin_stored: !content.forgets_origins,
+            origin_stored: true,
         }))
     }
 

@@ -38,8 +38,6 @@ pub(crate) struct Feeds {
     pub(crate) subscribed: Mutex<Vec<(String, String)>>,
     /// The number of subscriptions in each request.
     pub(crate) batches: Mutex<Vec<usize>>,
-    /// The nodes that answer UNIMPLEMENTED.
-    pub(crate) outdated: Mutex<Vec<String>>,
 }
 
 type Answer = Result<TailConversationsResponse, Status>;

@@ -223,9 +223,6 @@ impl ChatService for Chat {
         &self,
         request: Request<Streaming<TailConversationsRequest>>,
     ) -> Result<Response<Self::TailConversationsStream>, Status> {
-        if self.state.feeds.outdated.lock().unwrap().contains(&self.address) {
-            return Err(Status::unimplemented("no such method"));
-        }
         let chat = self.clone();
         let answers = request.into_inner().flat_map(move |request| {
             stream::iter(match request {

@@ -30,7 +30,7 @@ pub(super) async fn show(global: &Global, subject: String) -> Result<(), Failure
     let status = client.get_subject(request).await?.status.unwrap_or_default();
     let mut json = status_json(&status);
     let mut text = status_text(&status);
-    // The status needs only the control group and any cluster version, so it is printed in any case.
+    // The status needs only the control group, so it is printed in any case.
     let describe = client.describe_subject(DescribeSubjectRequest {
         subject,
         ..Default::default()
