@@ -227,37 +227,6 @@ mod tests {
     }
 
     #[test]
-    fn former_names_parse_like_the_current_ones() {
-        let parse = |line: &str| {
-            let words = std::iter::once("eunoe").chain(line.split(' '));
-            Arguments::command().try_get_matches_from(words).unwrap()
-        };
-        for (line, former, current) in [
-            ("audit NAME key --policy p --log l", "convict", "disprove"),
-            (
-                "audit monitor l --policy p NAME s --acknowledge",
-                "--remember",
-                "--state",
-            ),
-            ("import file NAME 5", "--patience", "--timeout"),
-            ("cluster NAME 1500", "within", "distance-limit"),
-            (
-                "cluster NAME us --on scc --evidence e",
-                "readers",
-                "transfer-instrument",
-            ),
-            (
-                "cluster remove 3 NAME",
-                "--allow-no-spare",
-                "--allow-no-fault-tolerance",
-            ),
-        ] {
-            let [former, current] = [former, current].map(|name| line.replace("NAME", name));
-            assert_eq!(parse(&former), parse(&current), "{former}");
-        }
-    }
-
-    #[test]
     fn help_lists_global_options_apart_from_those_of_a_command() {
         let help = Arguments::try_parse_from(["eunoe", "append", "-h"])
             .err()

@@ -115,12 +115,6 @@ impl LeakScanner {
         Ok(())
     }
 
-    /// The former name of [`Self::scan`].
-    #[doc(hidden)]
-    pub fn look_at(&mut self, index: u64, entry: &[u8]) -> Result<(), JsonError> {
-        self.scan(index, entry)
-    }
-
     fn find(&mut self, surfaced: LeakedKind, epoch: u64, index: u64, entry: &[u8]) {
         if self.found.is_none() {
             self.found = Some((surfaced, epoch, index, entry.to_vec()));

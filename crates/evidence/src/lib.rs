@@ -78,11 +78,3 @@ pub use witness::{
     ADD_CHECKPOINT_BYTES_MAX, AddCheckpoint, AddCheckpointError, AnswerError, Refusal, SIZE_CONTENT_TYPE,
     TreeHead, Witness, WitnessAnswer, Witnessed,
 };
-
-// Former names, which programs written for earlier releases use.
-#[doc(hidden)]
-pub use self::{
-    APPROVAL_VALIDITY_MS as VERDICT_MS, ATTESTATIONS_ONLY_LINE as OWN_WORDS_LINE, Approvals as Verdicts,
-    Disproof as Conviction, LeakScanner as Suspicion, LeakedKind as Surfaced, RequesterProof as Kept,
-    keys_wiped_after_ms as dark_after_ms, parse_secret as surfaced_bytes,
-};

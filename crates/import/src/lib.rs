@@ -154,7 +154,7 @@ pub struct ImportArgs {
     #[arg(long, value_name = "N")]
     pub(crate) conversations: Option<u64>,
     /// Give up after this many seconds without progress, for example during a leader election
-    #[arg(long, alias = "patience", value_name = "SECONDS", default_value = "60", value_parser = seconds)]
+    #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = seconds)]
     pub(crate) timeout: Duration,
     /// Read the file and report what it contains, without connecting to a cluster
     #[arg(long)]

@@ -56,12 +56,6 @@ impl Frontier {
         self.size = self.size.saturating_add(1);
     }
 
-    /// The former name of [`Self::append_with`].
-    #[doc(hidden)]
-    pub fn append_and_tell(&mut self, leaf: Hash, on_subtree: impl FnMut(u32, u64, &Hash)) {
-        self.append_with(leaf, on_subtree);
-    }
-
     /// The root of the tree.
     pub fn root(&self) -> Hash {
         let mut smallest_first = self.subtrees.iter().rev();

@@ -65,7 +65,6 @@ enum Command {
     Restore(Restore),
     /// Hand this stopped node's share of the root key over to the first node of a restored realm, and destroy
     /// what remains. The node can never run again.
-    #[command(alias = "hand-over")]
     ReleaseShare(ReleaseShare),
 }
 

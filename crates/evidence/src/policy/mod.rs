@@ -192,12 +192,6 @@ impl Policy {
         self.attestations_only
     }
 
-    /// The former name of [`Self::accepts_attestations_only`].
-    #[doc(hidden)]
-    pub fn takes_own_words_only(&self) -> bool {
-        self.accepts_attestations_only()
-    }
-
     /// The keys and URLs of the logs.
     pub fn logs(&self) -> impl Iterator<Item = (&VerifierKey, Option<&str>)> {
         self.logs.iter().map(|log| (&log.key, log.url.as_deref()))

@@ -3,16 +3,10 @@
 use std::panic::PanicHookInfo;
 
 use eunoe_cluster::config::LogConfig;
-use tracing::Subscriber;
 use tracing::level_filters::LevelFilter;
-use tracing_subscriber::Layer;
 use tracing_subscriber::filter::Targets;
-use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt as _;
-use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt as _;
-
-use super::log_target::ReleasedTargets;
 
 /// Logging could not be initialised.
 #[derive(Debug, thiserror::Error)]
@@ -24,22 +18,16 @@ pub struct LogError;
 pub fn init(config: &LogConfig) -> Result<(), LogError> {
     tracing_subscriber::registry()
         .with(filter(config.level))
-        .with(json_lines(std::io::stderr))
+        .with(
+            tracing_subscriber::fmt::layer()
+                .json()
+                .flatten_event(true)
+                .with_writer(std::io::stderr),
+        )
         .try_init()
         .map_err(|_| LogError)?;
     std::panic::set_hook(Box::new(abort_on_panic));
     Ok(())
-}
-
-fn json_lines<S>(writer: impl for<'a> MakeWriter<'a> + 'static) -> impl Layer<S>
-where
-    S: Subscriber + for<'a> LookupSpan<'a>,
-{
-    tracing_subscriber::fmt::layer()
-        .json()
-        .flatten_event(true)
-        .map_event_format(ReleasedTargets)
-        .with_writer(writer)
 }
 
 /// Targets under which openraft logs every attempt to contact an unreachable peer, several lines per second
@@ -85,37 +73,6 @@ mod tests {
     use tracing::Level;
 
     use super::*;
-
-    #[test]
-    fn lines_have_the_released_targets() {
-        const MESSAGE: &str = r#""target":"eunoe_chat::ledger::flush""#;
-        let file = tempfile::NamedTempFile::new().unwrap();
-        let subscriber = tracing_subscriber::registry().with(json_lines(file.reopen().unwrap()));
-        tracing::subscriber::with_default(subscriber, || {
-            tracing::info!(target: "eunoe_chat::ledger::flush", "{MESSAGE}");
-            tracing::info!(target: "eunoe_rights::subjects::jobs", "");
-            tracing::info!(target: "eunoe_cluster::rekey::driver", "");
-            tracing::info!(target: "eunoe_cluster::rekey::verify", "");
-            tracing::info!(target: "eunoe_cluster::rekeying", "");
-            tracing::info!(target: "eunoe_node::observer", "");
-            tracing::info!(target: "eunoe_keyring::rekey", "");
-        });
-        let text = std::fs::read_to_string(file.path()).unwrap();
-        let lines: Vec<serde_json::Value> = text.lines().map(|line| line.parse().unwrap()).collect();
-        assert_eq!(lines[0]["message"], MESSAGE);
-        assert_eq!(
-            Vec::from_iter(lines.iter().map(|line| &line["target"])),
-            [
-                "eunoe_node::ledger::flush",
-                "eunoe_node::rights::jobs",
-                "eunoe_node::erasure::rekey",
-                "eunoe_node::erasure::verify",
-                "eunoe_node::rekeying",
-                "eunoe_node::observer",
-                "eunoe_keyring::rekey"
-            ]
-        );
-    }
 
     #[test]
     fn key_server_responses_are_never_logged() {

@@ -8,7 +8,6 @@
 mod calls;
 pub(crate) mod load;
 mod log;
-mod log_target;
 mod otlp;
 mod process;
 mod prometheus;

@@ -3,7 +3,6 @@
 
 mod candidates;
 mod clients;
-mod command_line;
 mod lifetimes;
 mod pair;
 mod peers;

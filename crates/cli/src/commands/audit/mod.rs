@@ -33,7 +33,6 @@ pub(crate) enum AuditCommand {
     /// key may be compromised. Witnesses must be reconfigured with the new key
     ReplaceKey,
     /// Check a leaked key or root against a log or receipt that claims it was destroyed. Works offline
-    #[command(alias = "convict")]
     Disprove(DisproofArgs),
 }
 

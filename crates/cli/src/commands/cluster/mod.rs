@@ -70,7 +70,7 @@ pub(crate) enum ClusterCommand {
         lost: bool,
         /// Remove the node even if the next voter failure would then stop the cluster. This risks
         /// availability, not data
-        #[arg(long = "allow-no-fault-tolerance", alias = "allow-no-spare")]
+        #[arg(long = "allow-no-fault-tolerance")]
         allow_no_spare: bool,
         /// Remove a lost node even if the root key may need its share. This can make all data unreadable
         #[arg(long, requires = "lost")]
@@ -117,10 +117,8 @@ pub(crate) enum ClusterCommand {
     Site(controls::SiteArgs),
     /// Set a distance limit. A node is suspended if a majority of nodes can no longer measure it to be within
     /// the limit; 0 removes the limit
-    #[command(alias = "within")]
     DistanceLimit(controls::DistanceLimitArgs),
     /// Allow or disallow clients in a country that is covered neither by EEA law nor by an adequacy decision
-    #[command(alias = "readers")]
     TransferInstrument(controls::TransferInstrumentArgs),
     /// Make every node drop the root key until `unseal`. No data is lost, but nothing can be read or written
     Seal,

@@ -29,7 +29,7 @@ pub(crate) struct MonitorArgs {
     policy: PathBuf,
     /// Directory for the monitor's state: every tree seen, which the log must contain from then on, and every
     /// alarm, which is reported until it is acknowledged
-    #[arg(long, alias = "remember", value_name = "DIR")]
+    #[arg(long, value_name = "DIR")]
     state: Option<PathBuf>,
     /// Acknowledge the alarms reported so far. They stay stored but are not reported again
     #[arg(long, requires = "state")]
