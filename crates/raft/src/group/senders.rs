@@ -194,8 +194,7 @@ impl Senders {
                 let Ok(Ok(answer)) = timeout(limit, call).await else {
                     return false;
                 };
-                // A voter of an earlier release cannot answer, and accepts every sender itself.
-                answer.is_empty() || decode_log_id(&answer).is_ok_and(|listing| Some(listing) > committed)
+                decode_log_id(&answer).is_ok_and(|listing| Some(listing) > committed)
             };
             answers.push(is_confirmed.boxed());
         }

@@ -11,7 +11,7 @@ use eunoe_raft::{CallKind, PeerTransport, Target, TransportError, with_idle_time
 use eunoe_types::GroupId;
 use futures::future::{BoxFuture, FutureExt as _, ready};
 use futures::stream::{self, BoxStream, Stream, StreamExt as _, TryStreamExt as _};
-use tonic::{Code, Request};
+use tonic::Request;
 
 use super::links::{Link, LinkChannel};
 use super::{PeerLinks, status};
@@ -64,14 +64,9 @@ impl PeerTransport for GrpcTransport {
             let mut request = Request::new(message);
             request.set_timeout(timeout);
             let mut client = link?.client;
-            let call = client.raft_call(request).map(move |result| match result {
-                Ok(response) => Ok(response.into_inner().body),
-                // Earlier releases reject this kind of call as unknown.
-                Err(status) if kind == CallKind::IsVoter && status.code() == Code::InvalidArgument => {
-                    Ok(Bytes::new())
-                }
-                Err(status) => Err(status),
-            });
+            let call = client
+                .raft_call(request)
+                .map(|result| Ok(result?.into_inner().body));
             let result = within(timeout, call).await;
             // Heartbeats use this path.
             links.record_outcome(to.id, &result);

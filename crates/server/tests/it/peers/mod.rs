@@ -313,7 +313,7 @@ async fn raft_calls_are_answered_or_refused() {
 }
 
 #[tokio::test]
-async fn a_peer_that_does_not_know_the_voter_question_gives_an_empty_answer() {
+async fn a_rejected_voter_question_is_no_answer() {
     let pair = Pair::new().await;
     let ask = |group| {
         let to = pair.target(Channel::Control);
@@ -321,8 +321,8 @@ async fn a_peer_that_does_not_know_the_voter_question_gives_an_empty_answer() {
         pair.transport
             .call(to, GroupId(group), kind, Bytes::new(), CALL_TIMEOUT)
     };
-    // For group 10 the mock returns the status that earlier releases return for an unknown kind of call.
-    assert_eq!(ask(10).await, Ok(Bytes::new()));
+    // For group 10 the mock finds the call malformed.
+    assert_eq!(ask(10).await, Err(TransportError::Broken));
     assert_eq!(pair.call(10).await, Err(TransportError::Broken));
     assert_eq!(ask(8).await, Err(TransportError::Refused));
 }
