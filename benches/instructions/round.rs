@@ -146,7 +146,6 @@ async fn elect(dir: &TempDir) -> GroupHandle {
             blocking: Blocking::Inline,
         };
         let node = RaftNode::new(parts).expect("valid settings");
-        node.use_links();
         let group = node.start_group(GROUP, Arc::new(Idle)).await;
         group.expect("an empty group starts");
         started.insert(id, node);

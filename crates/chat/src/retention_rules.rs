@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::clock::readings::Clocks;
-use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, PutRetention, Rejection, Reply, RetentionRow};
 use eunoe_keyring::Tenant;
 use eunoe_proto::policy::Retention;
@@ -64,11 +63,7 @@ impl RetentionService {
         let control = self.context.groups.control();
         let clock = self.context.groups.clock();
         let clocks = Clocks::query(&self.context.peers, control).await?;
-        let mut now = clock.date()?;
-        if !control.with_view(|view| Capability::ConfirmedTime.is_enabled(view))?? {
-            // In these versions, a rule's date advances the time by which data expires.
-            now = clock.limit(now);
-        }
+        let now = clock.date()?;
         let command = Command::PutRetention(PutRetention {
             tenant,
             name: &new.name,

@@ -2,7 +2,6 @@
 //! before it.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use eunoe_cluster::config::Limits;
 use eunoe_cluster::config::permits::CallLimits;
@@ -101,8 +100,6 @@ impl ChatServices {
         let chat = connect!(ChatService[context, gate, cipher, conversations, ledger, tails, transfers, retention] {
             hub: state.hub,
             subscriptions: Arc::new(CallLimiter::new(Kind::Tails, limits.subscriptions)),
-            tokens_have_control_index: AtomicBool::new(false),
-            marks_positions: AtomicBool::new(false),
             allowances: Default::default(),
             draft_rates: Default::default(),
             relays: Default::default(),

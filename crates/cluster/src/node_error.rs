@@ -71,6 +71,12 @@ pub enum NodeError {
          other nodes; the cluster version is never lowered"
     )]
     OldRelease(u32),
+    /// Raising the version of old data would stop a node that still serves it.
+    #[error(
+        "node {0} runs a release before 0.4.0: upgrade every node to 0.4.0 first, or stop all nodes and \
+         start them with this release"
+    )]
+    OldPeer(NodeId),
     /// The depth of the key trees is invalid.
     #[error("the depth of the key trees is out of range")]
     Levels,

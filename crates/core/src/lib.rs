@@ -22,7 +22,8 @@ mod state_view;
 mod table;
 mod txn;
 
-pub use capability::{CLUSTER_VERSION, Capability};
+use capability::Capability;
+pub use capability::{CLUSTER_VERSION, VERSION_FLOOR};
 pub use machine::{AppendedRow, Applied, Effect, Machine};
 pub use shards::{ShardMap, ShardRange};
 pub use state_view::{Row, RowVisitor, ScanRange, StateView};

@@ -59,7 +59,6 @@ impl DeskService {
     ) -> ApiResult<Arc<CachedConversation>> {
         self.context.quota.take(tenant, 1)?;
         let cached = self.chat.accessible(tenant, reader, name, purpose).await?;
-        self.context.records().require_support().await?;
         self.cipher.newest(cached.id.kid())?;
         if !only_limits {
             self.gate.check_purpose(&cached, purpose)?;

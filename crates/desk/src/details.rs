@@ -21,7 +21,6 @@ use eunoe_chat::storage::naming::{details_name, marker_name, purpose_details_nam
 use eunoe_chat::storage::value_names::hash;
 use eunoe_chat::wire::{bounded, required};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
 use eunoe_core::data::{DeskAction, Operation};
 use eunoe_core::record::{RecordName, RecordWrite};
 use eunoe_proto::desk::UpdateConversationRequest;
@@ -143,26 +142,26 @@ impl DeskService {
             bounded("title", title, 0, limits::TITLE_BYTES_MAX)?;
         }
         let (cached, title) = retry_conflicts(|| self.try_update(target, caller, change)).await?;
-        if let Some((wanted, stored)) = title {
+        if let Some(wanted) = title {
             let removal = self
                 .gate
                 .rules(cached.tenant())?
                 .removal_by_change(target.purpose);
-            let replaced = retry_conflicts(|| self.replace_first_title(&cached, &wanted, &stored, removal));
-            replaced.await.map_err(ApiError::after_the_effect)?;
+            let removed = retry_conflicts(|| self.remove_first_title(&cached, &wanted, removal));
+            removed.await.map_err(ApiError::after_the_effect)?;
         }
         self.chat
             .changed_view(target.tenant, caller, &cached, target.purpose)
             .await
     }
 
-    /// Changes the details. If there is a new title, also returns it, and what is to replace the first one.
+    /// Changes the details. If there is a new title, also returns it.
     async fn try_update(
         &self,
         target: Target<'_>,
         caller: &Caller,
         change: &UpdateConversationRequest,
-    ) -> ApiResult<(Arc<CachedConversation>, Option<(String, String)>)> {
+    ) -> ApiResult<(Arc<CachedConversation>, Option<String>)> {
         let cached = self.changeable(target, &Reader::Tenant, false).await?;
         let records = self.context.records();
         let id = &cached.id;
@@ -188,7 +187,6 @@ impl DeskService {
             );
         }
         if change.title.is_some() && old.title.is_empty() {
-            records.require(Capability::TitleChanges).await?;
             old.title = self.chat.first_title(id).await?.ok_or_else(ApiError::erased)?;
         }
         let new = updated(old.clone(), &change)?;
@@ -211,15 +209,7 @@ impl DeskService {
         self.ledger
             .note_conversation_change(target.tenant, caller, ChangeKind::Conversation, &cached)
             .await?;
-        let mut title = change.title.clone().map(|it| (it, String::new()));
-        if title.is_some() && !records.supports(Capability::ValueJournal).await? {
-            let has_more = !is_only_title(&change);
-            title = change.title.take().map(|it| (it.clone(), it));
-            if !has_more {
-                return Ok((cached, title));
-            }
-        }
-        let (name, keys) = self.details_record(&rules, &cached, target.purpose).await?;
+        let (name, keys) = self.details_record(&rules, &cached, target.purpose)?;
         let action = DeskAction::Write(self.details_writes(name, keys, &stored, &change, &new)?);
         match unkept {
             Some(unkept) => {
@@ -228,7 +218,7 @@ impl DeskService {
             }
             None => self.apply_action(id, action).await?,
         }
-        Ok((cached, title))
+        Ok((cached, change.title))
     }
 
     /// Returns whether a change with `only_if_unset` must change nothing.
@@ -292,21 +282,13 @@ impl DeskService {
     }
 
     /// Returns the name and the keys of the record that gets new labels and fields for a purpose.
-    async fn details_record(
+    fn details_record(
         &self,
         rules: &Rules,
         cached: &CachedConversation,
         purpose: &str,
     ) -> ApiResult<(RecordName, Vec<Kid>)> {
         let mut keys = vec![cached.tenant(), cached.principal];
-        if !self
-            .context
-            .records()
-            .supports(Capability::DetailPurposes)
-            .await?
-        {
-            return Ok((details_name(&cached.id), keys));
-        }
         let key = cached
             .served()
             .map_or(Ok(None), |person| self.gate.purpose_key(rules, person, purpose))?;

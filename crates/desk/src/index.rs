@@ -6,8 +6,8 @@ use std::time::Duration;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::{DataGroup, Groups, QueryError, RemoteError};
 use eunoe_cluster::node_error::NodeError;
+use eunoe_core::ShardMap;
 use eunoe_core::data::{self, IndexStatus, Operation};
-use eunoe_core::{Capability, ShardMap};
 use eunoe_types::{ConversationId, GroupId};
 use futures::future::try_join_all;
 use tokio::time::Instant;
@@ -67,7 +67,6 @@ impl DeskService {
         if let Some(changes) = self.last_changes().await? {
             return Ok(changes);
         }
-        self.context.records().require_support().await?;
         try_join_all(
             self.context
                 .groups
@@ -104,17 +103,11 @@ impl DeskService {
         for group in self.context.groups.data() {
             match group.ask(IndexStatus).await? {
                 Some(index) if !index.is_complete => self.build_index(group).await?,
-                Some(index) if !index.has_journal() => self.start_journal(group).await?,
+                Some(index) if !index.has_journal() => {
+                    self.execute_in(group, &Operation::StartJournal).await?;
+                }
                 Some(_) | None => {}
             }
-        }
-        Ok(())
-    }
-
-    async fn start_journal(&self, group: DataGroup<'_>) -> ApiResult<()> {
-        let control = self.context.groups.control();
-        if control.with_view(|view| Capability::MessageJournal.is_enabled(view))?? {
-            self.execute_in(group, &Operation::StartJournal).await?;
         }
         Ok(())
     }

@@ -4,7 +4,6 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::Groups;
-use eunoe_core::Capability;
 use eunoe_core::control::{self, VisibilityChange};
 use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Fault, Incarnation, Kid, limits};
 
@@ -23,7 +22,7 @@ pub(crate) struct Position {
     pub(crate) rule_change: u64,
     /// The last change in each data group, in the order of their ids.
     pub(crate) changes: Vec<u64>,
-    /// `None` before cluster version 18.
+    /// `None` in a position that a caller has kept from a release without that journal.
     pub(crate) journal: Option<JournalPlace>,
 }
 
@@ -182,12 +181,10 @@ impl DeskService {
                 erasures: newest.first().map_or(0, |(_, row)| row.number + 1),
                 rule_change: control::last_rule_change(view)?,
                 changes,
-                journal: Capability::CompleteChanges
-                    .is_enabled(view)?
-                    .then_some(JournalPlace {
-                        entry,
-                        unfinished: None,
-                    }),
+                journal: Some(JournalPlace {
+                    entry,
+                    unfinished: None,
+                }),
             })
         })??)
     }

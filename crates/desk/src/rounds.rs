@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 
 use eunoe_cluster::api_error::ApiResult;
+use eunoe_core::control;
 use eunoe_core::data::{ConversationIdsOf, Route, RouteOf};
-use eunoe_core::{Capability, control};
 use eunoe_crypto::KeyKind;
 use eunoe_types::{ConversationId, Fault, Kid};
 use tokio::sync::OnceCell;
@@ -176,12 +176,6 @@ impl Rounds {
 async fn routes(desk: &DeskService, ids: &[ConversationId]) -> ApiResult<BTreeMap<ConversationId, Route>> {
     let groups = &desk.context.groups;
     let mut routes = BTreeMap::new();
-    if !groups
-        .control()
-        .with_view(|view| Capability::MessageJournal.is_enabled(view))??
-    {
-        return Ok(routes);
-    }
     for group in groups.data() {
         let own = ids.iter().filter(|id| group.shards().contains(id.shard()));
         let queries = Vec::from_iter(own.copied().map(RouteOf));

@@ -60,7 +60,7 @@ pub async fn remove(chat: &ChatService, journal: Journal<'_>) -> ApiResult<u64> 
     let untitled = is_stale(Value::Title, "");
     let encrypted;
     if untitled && chat.first_title(&id).await?.is_some_and(|it| !it.is_empty()) {
-        encrypted = chat.encrypt_title(&id, "").await?;
+        encrypted = chat.encrypt_untitled(&id).await?;
         actions.push(DeskAction::Rename(&encrypted));
         removed += 1;
     }

@@ -1,8 +1,7 @@
-//! Replaces the title in a conversation's own row. From cluster version 17 on, a new title is among the
-//! [details](super::details), and this one is only removed.
+//! Removes the title in a conversation's own row. A new title is among the [details](super::details).
 
 use eunoe_chat::storage::cache::CachedConversation;
-use eunoe_chat::storage::keeping::{Keeping, Removal, Unkept};
+use eunoe_chat::storage::keeping::{Keeping, Removal};
 use eunoe_chat::storage::loss::{Loss, Trace};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{DeskAction, Operation};
@@ -14,12 +13,11 @@ use super::changes::done;
 pub(crate) const HELD: &str = "a legal hold keeps the conversation's title";
 
 impl DeskService {
-    /// Stores `stored` in place of the first title, unless that is `wanted` already.
-    pub(crate) async fn replace_first_title(
+    /// Removes the first title, unless that is `wanted` already.
+    pub(crate) async fn remove_first_title(
         &self,
         cached: &CachedConversation,
         wanted: &str,
-        stored: &str,
         removal: Removal,
     ) -> ApiResult<()> {
         let groups = &*self.context.groups;
@@ -27,19 +25,14 @@ impl DeskService {
         self.context.barrier_of(groups.of(id)).await?;
         let loss = Loss::start(groups, id).await?;
         let old = self.chat.first_title(id).await?.ok_or_else(ApiError::erased)?;
-        if old == wanted || old == stored {
+        if old == wanted || old.is_empty() {
             return Ok(());
         }
-        let unkept = match old.is_empty() {
-            true => Unkept::NOTHING_LEFT,
-            false => {
-                let owners = loss
-                    .owners(Keeping::of(self.context.records(), cached.tenant()))
-                    .await?;
-                owners.details(removal)?.map_err(|keeper| keeper.refusal(HELD))?
-            }
-        };
-        let encrypted = self.chat.encrypt_title(id, stored).await?;
+        let owners = loss
+            .owners(Keeping::of(self.context.records(), cached.tenant()))
+            .await?;
+        let unkept = owners.details(removal)?.map_err(|keeper| keeper.refusal(HELD))?;
+        let encrypted = self.chat.encrypt_untitled(id).await?;
         // The change of the details has journalled the loss.
         let trace = Trace::Details(self.chat.journal(cached), &[]);
         done(

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use eunoe_chat::call::caller::{Caller, Reader};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
 use eunoe_proto::desk::{ChangedConversation, WatchChangesRequest, WatchChangesResponse};
 use eunoe_types::{ConversationId, DecodeError, Decoder, ErrorCode, Kid, TenantId};
 use futures::stream::{self, BoxStream, StreamExt as _};
@@ -122,10 +121,6 @@ impl DeskService {
         saved: Option<Saved>,
     ) -> ApiResult<Watch> {
         self.context.known_tenant(tenant_id).await?;
-        self.context
-            .records()
-            .require(Capability::CompleteChanges)
-            .await?;
         let changes = self.indexed().await?;
         // A wrong purpose is refused at the first start. Later, a refusal would leave the caller its copy.
         let tenant = match saved {

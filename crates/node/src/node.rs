@@ -23,7 +23,7 @@ use eunoe_cluster::peer::handler::PeerHandler;
 use eunoe_cluster::rekey::{driver, first_share_keys, verify};
 use eunoe_cluster::signing::attester::SigningParts;
 use eunoe_cluster::time_sync::keeper;
-use eunoe_core::Machine;
+use eunoe_core::{CLUSTER_VERSION, Machine, VERSION_FLOOR, control};
 use eunoe_desk::search_index::Indexer;
 use eunoe_raft::{Blocking, NodeParts, PeerTransport, RaftConfig, RaftNode};
 use eunoe_rights::subjects::RightsService;
@@ -207,7 +207,7 @@ impl Node {
         self.shared.health.get()
     }
 
-    /// Starts the groups. The node can then report the cluster's status and forward operator requests.
+    /// Starts the groups.
     pub async fn start(&self) -> Result<(), NodeError> {
         let shared = &self.shared;
         let starting = |what| shared.health.set(HealthState::Starting(what));
@@ -232,9 +232,9 @@ impl Node {
         Ok(())
     }
 
-    /// Completes start-up, until the node can serve content or, as a recovery holder, store its share. This
-    /// may take a long time: a sealed cluster waits for an operator to unseal it.
-    pub async fn unseal(&self) -> Result<(), NodeError> {
+    /// Bootstraps or joins the cluster, and waits for the [version floor](eunoe_core::VERSION_FLOOR). Only what a quorum of
+    /// the control group needs runs before that. The node can then report the cluster's status and forward operator requests.
+    pub async fn join(&self) -> Result<(), NodeError> {
         let shared = &self.shared;
         let starting = |what| shared.health.set(HealthState::Starting(what));
         let groups = shared.groups()?;
@@ -258,13 +258,28 @@ impl Node {
         unmoved.retain(|group| !self.raft.stored(group.id()).was_deleted);
         bootstrap::bootstrap_groups(shared, &unmoved).await?;
         drop(unmoved);
+        if groups.control().with_view(control::cluster_version)?? < Some(VERSION_FLOOR) {
+            local::recover(groups.control()).await;
+            starting(
+                "waiting for the cluster to be bootstrapped, to add this node, or to raise the version of old data",
+            );
+            version::reach(Arc::clone(shared), VERSION_FLOOR).await?;
+        }
+        Ok(())
+    }
+
+    /// Completes start-up, until the node can serve content or, as a recovery holder, store its share. This
+    /// may take a long time: a sealed cluster waits for an operator to unseal it.
+    pub async fn unseal(&self) -> Result<(), NodeError> {
+        let shared = &self.shared;
+        let starting = |what| shared.health.set(HealthState::Starting(what));
         starting("applying committed entries");
-        local::recover(groups.control()).await;
+        local::recover(shared.groups()?.control()).await;
         self.replicas.follow_table().await?;
         shared.spawn(scrub::scrub(Arc::clone(shared), self.scrub_file.clone()));
         shared.spawn(key_registration::register(Arc::clone(shared)));
         shared.spawn(latency::measure(Arc::clone(shared)));
-        shared.spawn(version::raise_version(Arc::clone(shared), self.raft.clone()));
+        shared.spawn(version::reach(Arc::clone(shared), CLUSTER_VERSION));
         shared.spawn(lease::keep_renewed(Arc::clone(shared)));
         shared.spawn(lease::enforce_expiry(Arc::clone(shared)));
         shared.spawn(custodian::destroy_old_roots(Arc::clone(shared)));

@@ -7,7 +7,6 @@ use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::groups::Groups;
 use eunoe_cluster::node_error::NodeError;
-use eunoe_core::Capability;
 use eunoe_core::control::{self, Brake, BrakeCommand, Command, ReplicaSettings};
 use tokio::time::sleep;
 
@@ -43,18 +42,12 @@ pub(crate) async fn apply(shared: Arc<NodeContext>) -> Result<(), NodeError> {
 }
 
 async fn set_brake(groups: &Groups) -> ApiResult<()> {
-    // Nodes of an earlier release cannot decode the command.
-    if groups
-        .control()
-        .with_view(|view| Capability::ErasureBrake.is_enabled(view))??
-    {
-        let command = Command::Brake(BrakeCommand::Recommend(Brake::RECOMMENDED));
-        groups.propose_control(command.encode().into()).await?;
-    }
+    let command = Command::Brake(BrakeCommand::Recommend(Brake::RECOMMENDED));
+    groups.propose_control(command.encode().into()).await?;
     Ok(())
 }
 
-/// A node may be down or not upgraded yet. The doctor reports a setting that stays missing.
+/// A node may be down. The doctor reports a setting that stays missing.
 fn log_delay(setting: &str, result: ApiResult<()>) {
     if let Err(error) = result {
         tracing::debug!(

@@ -6,8 +6,8 @@ use std::time::Duration;
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::groups::Groups;
 use eunoe_cluster::peer::outcome::PeerState;
+use eunoe_core::StateView;
 use eunoe_core::control::{self, GroupPhase, NodeRow, NodeSet, RootRow};
-use eunoe_core::{Capability, StateView};
 use eunoe_proto::cluster as proto;
 use eunoe_types::{Fault, GroupId, NodeId};
 use futures::future::join_all;
@@ -135,15 +135,6 @@ async fn group_quorums(
             .max_by_key(|view| (view.applied, view.last_log));
         let newest = newest.cloned().unwrap_or_default();
         let mut quorum = Quorum::of_group(id, voter_sets(&newest, assigned), NodeSet::new());
-        // Earlier releases do not describe the control group. A lease shows that they are in contact with its leader.
-        let earlier = active
-            .iter()
-            .filter(|it| !Capability::VoterSwaps.is_in(Some(it.version)));
-        quorum.available.extend(
-            earlier
-                .filter(|it| id.is_control() && it.lease_left_ms > 0)
-                .map(|it| it.node),
-        );
         quorum.broken_links = broken_links(&quorum.members(), states);
         quorums.push((id, newest, quorum));
     }
@@ -175,8 +166,7 @@ async fn group_quorums(
 
 /// Returns the pairs of responding voters of which one cannot call the other, or has not done so yet.
 fn broken_links(voters: &NodeSet, states: &[&PeerState]) -> Vec<[NodeId; 2]> {
-    let calls =
-        |from: &PeerState, to: &PeerState| from.reached().is_none_or(|nodes| nodes.contains(&to.node));
+    let calls = |from: &PeerState, to: &PeerState| from.reaches.contains(&to.node);
     let states = Vec::from_iter(states.iter().filter(|state| voters.contains(&state.node)));
     let mut broken = Vec::new();
     for (at, one) in states.iter().enumerate() {

@@ -97,8 +97,6 @@ impl KeyRefs {
     /// Maximum number of subject keys in a list: the principal, the author and three people whom the content
     /// is about, each with a purpose key.
     pub const OWNERS_MAX: usize = 10;
-    /// Maximum number of subject keys that nodes before cluster version 7 can decode.
-    pub const OWNERS_MAX_BEFORE_V7: usize = 4;
 
     /// Sorts and validates the keys.
     pub fn new(refs: impl Into<Vec<KeyRef>>) -> Result<Self, KeyRefsError> {

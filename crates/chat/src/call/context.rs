@@ -203,7 +203,6 @@ impl CallContext {
 
     async fn current_tenant(&self, tenant: &TenantId) -> ApiResult<Kid> {
         self.keys.barrier().await?;
-        self.records().require_support().await?;
         let kid = self.tenant_despite_move(tenant).await?.key().kid();
         match self.keys.is_fenced(&kid) {
             true => Err(ApiError::precondition(

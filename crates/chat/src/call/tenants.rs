@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::Capability;
 use eunoe_core::record::{self, Collection, Expected, RecordName};
 use eunoe_keyring::Tenant;
 use eunoe_proto::policy::ListTenantsResponse;
@@ -28,12 +27,7 @@ impl CallContext {
 
     /// Stores a tenant's name, unless this node has done so.
     pub async fn remember_name(&self, kid: Kid, id: &TenantId) -> ApiResult<()> {
-        if self.named.get(&kid).is_none()
-            && self
-                .groups
-                .control()
-                .with_view(|view| Capability::TenantNames.is_enabled(view))??
-        {
+        if self.named.get(&kid).is_none() {
             self.named.insert(kid, ());
             if let Err(error) = Box::pin(self.store_name(kid, id)).await {
                 // No data depends on the name, and the next call tries again.
@@ -82,7 +76,6 @@ impl CallContext {
         let (_, after) = decode_cursor(page_token, |list, kid| list == 0 && kid.len() == size_of::<Kid>())?;
         let after = Kid::try_from(&after[..]).ok().map(record_name);
         self.keys.barrier().await?;
-        self.records().require(Capability::TenantNames).await?;
         let scan = |view: &dyn eunoe_core::StateView| {
             record::scan_all(view, Collection::TenantName, after.as_ref(), limits::PAGE_MAX)
         };

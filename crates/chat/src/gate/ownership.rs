@@ -294,12 +294,7 @@ impl PolicyGate {
                 keys.push(kid);
             }
         }
-        if let Some(second) = ownership.second.filter(|kid| !keys.contains(kid))
-            // Without the key, the visitor's erasure redacts the message.
-            && (keys.len() < KeyRefs::OWNERS_MAX_BEFORE_V7 || Box::pin(self.context.records().are_supported()).await?)
-        {
-            keys.push(second);
-        }
+        keys.extend(ownership.second.filter(|kid| !keys.contains(kid)));
         let mut purpose_keys = Vec::new();
         let staff = ownership.second.filter(|_| ownership.is_second_staff);
         let others = keys

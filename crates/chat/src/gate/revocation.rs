@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::Capability;
 use eunoe_types::{Kid, TenantId};
 
 use super::PolicyGate;
@@ -24,9 +23,12 @@ fn of_key(kid: &Kid) -> String {
 impl PolicyGate {
     /// Returns one tenant, or with `None` all whose names the cluster stores.
     pub(super) async fn tenants_in(&self, scope: Option<&TenantId>) -> ApiResult<Vec<TenantId>> {
-        let mut all = Vec::from_iter(scope.cloned());
+        if let Some(tenant) = scope {
+            return Ok(vec![tenant.clone()]);
+        }
+        let mut all = Vec::new();
         let mut token = String::new();
-        while scope.is_none() && self.context.records().supports(Capability::TenantNames).await? {
+        loop {
             let (tenants, next) = self.context.named_tenants(&token).await?;
             all.extend(tenants.iter().filter_map(|(_, name)| TenantId::new(name).ok()));
             if next.is_empty() {

@@ -4,7 +4,6 @@
 use std::sync::Arc;
 
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::Capability;
 use eunoe_core::data::{self, ParticipantKind, Profile};
 use eunoe_keyring::Tenant;
 use eunoe_proto::record::ChangeKind;
@@ -117,8 +116,7 @@ impl AccessLedger {
         Ok(())
     }
 
-    /// Starts a change. `None` for a tenant without a policy, and before cluster version 8, because an earlier
-    /// release would list the entry as a read. The ledger never refuses an erasure.
+    /// Starts a change. `None` for a tenant without a policy. The ledger never refuses an erasure.
     async fn start_change(
         &self,
         tenant_id: &TenantId,
@@ -128,12 +126,7 @@ impl AccessLedger {
     ) -> ApiResult<Option<Visit>> {
         let tenant = self.context.tenant_despite_move(tenant_id).await?;
         let kid = tenant.key().kid();
-        let groups = &self.context.groups;
-        if !groups
-            .control()
-            .with_view(|view| Capability::LedgerChanges.is_enabled(view))??
-            || self.gate.rules(kid)?.settings.policy.is_none()
-        {
+        if self.gate.rules(kid)?.settings.policy.is_none() {
             return Ok(None);
         }
         let is_erasure = matches!(

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
+use eunoe_core::StateView;
 use eunoe_core::control::{self, Command, LedgerCommand, Reply, Run};
-use eunoe_core::{Capability, StateView};
 use eunoe_proto::accountability::LedgerGap;
 use eunoe_types::{BootId, Fault, NodeId, TimeMs};
 use tokio::sync::Mutex;
@@ -102,15 +102,6 @@ impl AccessLedger {
         self.now().0 >= self.marker.allowed_from.load(Ordering::Acquire)
     }
 
-    /// Whether the cluster's version has gaps, as far as this node knows.
-    pub fn records_gaps(&self) -> ApiResult<bool> {
-        Ok(self
-            .context
-            .groups
-            .control()
-            .with_view(|view| Capability::LedgerGaps.is_enabled(view))??)
-    }
-
     async fn propose(&self, command: LedgerCommand) -> ApiResult<()> {
         let proposal = self
             .context
@@ -124,7 +115,7 @@ impl AccessLedger {
 
     /// Returns once a crash would leave a gap that covers an access from now on.
     pub(super) async fn require_mark(&self) -> ApiResult<()> {
-        if self.is_marked() || !self.records_gaps()? {
+        if self.is_marked() {
             return Ok(());
         }
         let marked = Box::pin(self.context.keys.while_held(self.mark(false))).await?;
@@ -186,7 +177,7 @@ impl AccessLedger {
         if is_awaited {
             is_only_run.send_replace(true);
         }
-        match self.marker.has_flushed.load(Ordering::Relaxed) && self.records_gaps()? {
+        match self.marker.has_flushed.load(Ordering::Relaxed) {
             true => self.mark(true).await,
             false => Ok(()),
         }

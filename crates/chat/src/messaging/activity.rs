@@ -3,7 +3,6 @@
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::DataGroup;
-use eunoe_core::Capability;
 use eunoe_core::data::ActivityOf;
 use eunoe_keyring::Tenant;
 use eunoe_types::{ConversationId, ErrorCode, Kid, TenantId, TimeMs, limits};
@@ -69,7 +68,6 @@ impl ChatService {
     ) -> ApiResult<Vec<Activity>> {
         let groups = &self.context.groups;
         let before = token.map(decode).transpose()?;
-        self.context.records().require(Capability::ActivityOrder).await?;
         let (kids, permitted) = self.listed_subject(tenant, subject, purpose).await?;
         permitted?;
         let mut found = Vec::new();

@@ -6,7 +6,6 @@ use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::failpoint::{self, Failpoint};
 use eunoe_cluster::groups::{SubmitError, Submitted};
 use eunoe_cluster::telemetry::metrics;
-use eunoe_core::Capability;
 use eunoe_core::data::{
     self, Append, AppendOptions, Appended, AttachmentLink, ChildKind, NewParticipant, Operation, Parent,
     ParticipantKind, ParticipantRef, Predecessor, Profile,
@@ -151,7 +150,7 @@ impl ChatService {
         let id = request_id(&keys, message.request_id.as_deref())?;
         self.empty_if_removed(&cached, id, message)?;
         let time = self.content_date(&cached, message.time)?;
-        let options = self.options(message).await?;
+        let options = Self::options(message)?;
         let writer = Writer::Named(&message.author, Some(NewMessage { id, purpose, options }));
         let about = PartInput::all_about(&message.parts);
         let annotated = message.parent.filter(|it| it.kind == ChildKind::Annotation);
@@ -261,26 +260,19 @@ impl ChatService {
         self.gate.admit(tenant.key().kid(), growth)
     }
 
-    /// Returns how a message differs from an ordinary one, if every node supports that.
-    async fn options(&self, message: &MessageInput) -> ApiResult<AppendOptions> {
+    /// Returns how a message differs from an ordinary one.
+    fn options(message: &MessageInput) -> ApiResult<AppendOptions> {
         if message.is_private && message.author.kind == ParticipantKind::Visitor {
             return Err(ApiError::invalid(
                 "private",
                 "must not be set for a visitor's message",
             ));
         }
-        let options = AppendOptions {
+        Ok(AppendOptions {
             is_private: message.is_private,
             is_backdated: message.time.is_some(),
             parent: message.parent,
-        };
-        if options != AppendOptions::default() {
-            let needed = options
-                .parent
-                .map_or(Capability::Records, |_| Capability::Parents);
-            Box::pin(self.context.records().require(needed)).await?;
-        }
-        Ok(options)
+        })
     }
 
     /// Waits for the reply to an encrypted message. A rejection is returned as a result, not as an error.

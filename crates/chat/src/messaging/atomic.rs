@@ -2,7 +2,6 @@
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::COMMAND_BYTES;
-use eunoe_core::Capability;
 use eunoe_core::data::{self, Batch, Operation, Rejection, Reply};
 use eunoe_types::{ConversationId, Seq, TenantId, limits};
 
@@ -68,7 +67,6 @@ impl ChatService {
         self.context
             .quota
             .take(tenant, messages.len().try_into().unwrap_or(u32::MAX))?;
-        self.context.records().require(Capability::AtomicAppends).await?;
         let tenant = self.context.known_tenant(tenant).await?;
         let mut encrypted = Vec::with_capacity(messages.len());
         for at in 0..messages.len() {

@@ -126,12 +126,12 @@ impl ChatService {
         Ok(self.cipher.decrypt_naming(&stored)?.0.ok().map(|it| it.title))
     }
 
-    /// Encrypts a conversation's own row with another title.
-    pub async fn encrypt_title(&self, id: &ConversationId, title: &str) -> ApiResult<Vec<u8>> {
+    /// Encrypts a conversation's own row without its title.
+    pub async fn encrypt_untitled(&self, id: &ConversationId) -> ApiResult<Vec<u8>> {
         let stored = Permitted::for_write(self.rows(id).await?);
         let old = self.cipher.decrypt_naming(&stored)?.0.ok();
         let naming = Naming {
-            title: title.to_owned(),
+            title: String::new(),
             ..old.ok_or_else(ApiError::erased)?
         };
         let mut kids = vec![id.kid(), stored.row.tenant];

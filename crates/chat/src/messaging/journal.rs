@@ -1,7 +1,6 @@
 //! Records the removals of participants in a conversation's [journal](crate::storage::journal).
 
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::Capability;
 use eunoe_core::data::{DeskOf, ParticipantsOf};
 use eunoe_core::record::{Expected, RecordWrite};
 use eunoe_types::{Kid, limits};
@@ -30,7 +29,7 @@ impl ChatService {
         let id = &cached.id;
         let records = self.context.records();
         let journal = self.journal(cached);
-        while journal.is_kept(Capability::Journal).await? {
+        while journal.is_kept()? {
             self.context.barriers(id).await?;
             let (desk, participants) = self
                 .context

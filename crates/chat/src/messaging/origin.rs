@@ -2,9 +2,9 @@
 //! not bring back what was erased. Only a keyed hash of the origin is stored.
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::control;
 use eunoe_core::data::ParticipantsOf;
 use eunoe_core::record::{Collection, Expected, RecordName};
-use eunoe_core::{Capability, control};
 use eunoe_keyring::Tenant;
 use eunoe_proto::erasure::ErasureReason;
 use eunoe_proto::record::ImportedLine;
@@ -35,16 +35,11 @@ pub struct OriginFile {
 }
 
 impl ChatService {
-    /// Returns whether the cluster stores the origins of conversations. It does not during an upgrade.
-    pub async fn stores_origins(&self) -> ApiResult<bool> {
-        self.context.records().are_supported().await
-    }
-
     /// Returns the name of the record for an origin that must be stored. Fails if the origin's conversation
     /// is erased.
     pub async fn new_origin(&self, tenant: &Tenant, origin: &[u8]) -> ApiResult<Option<RecordName>> {
         let records = self.context.records();
-        if origin.is_empty() || !records.are_supported().await? {
+        if origin.is_empty() {
             return Ok(None);
         }
         // Request ids use the same key, and are text, which never starts with this byte.
@@ -84,9 +79,6 @@ impl ChatService {
         let records = self.context.records();
         let groups = &self.context.groups;
         let kid = tenant.key().kid();
-        if !records.supports(Capability::GroupRecovery).await? {
-            return Ok(());
-        }
         let id = tenant
             .lasting_lookup()
             .message_id(&[b"\xfffile", &file.id[..]].concat());

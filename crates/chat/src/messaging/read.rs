@@ -1,11 +1,9 @@
 //! Linearizable message reads. Content is decrypted after the control barrier.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{MessageAt, MessageRef, MessagesFrom, Page, PageAndHead, Start};
-use eunoe_core::{Capability, control};
 use eunoe_keyring::Tenant;
 use eunoe_types::{ConversationId, Seq, TenantId, TimeMs};
 
@@ -113,8 +111,7 @@ impl ChatService {
                 "must be used with the same fields as the request that returned it",
             ));
         }
-        let control_index = token.and_then(|token| token.control_index);
-        let control_index = control_index.unwrap_or_else(|| self.context.control_index());
+        let control_index = token.map_or_else(|| self.context.control_index(), |token| token.control_index);
         let query = MessagesFrom {
             id,
             viewer: read.viewer(),
@@ -129,10 +126,8 @@ impl ChatService {
         };
 
         let listed = match request.view {
-            Some(view) if Box::pin(self.needs_view(view)).await? => {
-                Box::pin(self.list_view(&read, visit.as_ref(), query, view)).await?
-            }
-            Some(_) | None => {
+            Some(view) => Box::pin(self.list_view(&read, visit.as_ref(), query, view)).await?,
+            None => {
                 let found = match request.only.is_empty() {
                     true => self.context.groups.of(&id).ask(query).await?,
                     false => Box::pin(self.selected(query, &request.only)).await?,
@@ -142,21 +137,8 @@ impl ChatService {
         };
         let revision = token.map_or(listed.revisions, |token| token.revision);
         let mut page = self.page(&id, listed, revision, control_index, request.backward)?;
-        page.position.seq = self.position_seq(read.viewer(), page.position.seq)?;
+        page.position.seq = super::sight::position_seq(read.viewer(), page.position.seq);
         Ok(page)
-    }
-
-    /// Until the cluster stores parents, every message is a root, and a replica may not know the query.
-    async fn needs_view(&self, view: PageView) -> ApiResult<bool> {
-        match view {
-            PageView::Roots => self.context.records().supports(Capability::Parents).await,
-            PageView::RepliesTo(_) => self
-                .context
-                .records()
-                .require(Capability::Parents)
-                .await
-                .map(|()| true),
-        }
     }
 
     /// Serves a page without a view.
@@ -250,24 +232,20 @@ impl ChatService {
         backward: bool,
     ) -> ApiResult<MessagePage> {
         let incarnation = self.context.incarnation(self.context.groups.recovery_of(id))?;
-        let next = match next {
-            Some(from) => Some(MessagesPage {
-                incarnation,
-                conversation: *id,
-                backward,
-                from,
-                revision,
-                control_index: self.tokens_have_control_index()?.then_some(control_index),
-            }),
-            None => None,
-        };
+        let next = next.map(|from| MessagesPage {
+            incarnation,
+            conversation: *id,
+            backward,
+            from,
+            revision,
+            control_index,
+        });
         let position = Position {
             incarnation,
             control_index,
             seq: newest,
             revision,
-            has_placeholders: messages.iter().any(MessageView::has_placeholder)
-                && self.reports_restorations()?,
+            has_placeholders: messages.iter().any(MessageView::has_placeholder),
         };
         Ok(MessagePage {
             messages,
@@ -275,27 +253,6 @@ impl ChatService {
             head,
             position,
         })
-    }
-
-    /// Returns whether all nodes understand a position with placeholders.
-    pub(super) fn reports_restorations(&self) -> ApiResult<bool> {
-        let control = self.context.groups.control();
-        Ok(control.with_view(|view| Capability::CompleteChanges.is_enabled(view))??)
-    }
-
-    /// Returns whether page tokens may include the control index. The cluster version only increases, so a
-    /// true result is cached.
-    fn tokens_have_control_index(&self) -> ApiResult<bool> {
-        let cached = &self.tokens_have_control_index;
-        if !cached.load(Ordering::Relaxed) {
-            let version = self
-                .context
-                .groups
-                .control()
-                .with_view(control::cluster_version)??;
-            cached.store(Capability::PageTokenState.is_in(version), Ordering::Relaxed);
-        }
-        Ok(cached.load(Ordering::Relaxed))
     }
 
     /// Returns a conversation that may be read for `purpose`, after passing both barriers. The read then sees

@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::Submitted;
-use eunoe_core::Capability;
 use eunoe_core::data::{self, Rejection};
 use eunoe_types::{ConversationId, TenantId};
 use futures::future::{BoxFuture, FutureExt};
@@ -70,8 +69,6 @@ pub struct Sequencer {
     chat: Arc<ChatService>,
     tenant: TenantId,
     last: HashMap<ConversationId, Predecessor>,
-    /// Whether every node distinguishes a message of this call from an earlier one with the same request id.
-    has_fingerprints: bool,
 }
 
 impl ChatService {
@@ -82,11 +79,6 @@ impl ChatService {
             chat: Arc::clone(self),
             tenant: tenant.clone(),
             last: HashMap::new(),
-            has_fingerprints: self
-                .context
-                .groups
-                .control()
-                .with_view(|view| Capability::ConditionalWrites.is_enabled(view))??,
         })
     }
 }
@@ -106,7 +98,7 @@ impl Sequencer {
         let (message, stored) = match &submission {
             Ok(Submission::InFlight(_, encrypted, ..)) => {
                 let id = encrypted.id;
-                let fingerprint = encrypted.fingerprint().filter(|_| self.has_fingerprints);
+                let fingerprint = encrypted.fingerprint();
                 (Some(data::Predecessor { id, fingerprint }), None)
             }
             Ok(Submission::AlreadyStored(_)) => (None, Some(true)),

@@ -1,7 +1,6 @@
 //! The chat service's state, and the steps that its calls share.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use eunoe_cluster::api_error::ApiResult;
@@ -37,10 +36,6 @@ pub struct ChatService {
     pub(crate) subscriptions: Arc<CallLimiter>,
     pub(crate) retention: Arc<RetentionService>,
     pub(crate) hub: Arc<Hub>,
-    /// Whether every node can decode page tokens that include the control index.
-    pub(crate) tokens_have_control_index: AtomicBool,
-    /// Whether every node understands the mark in a visitor's position.
-    pub(crate) marks_positions: AtomicBool,
     /// What people with tokens may still write.
     pub(crate) allowances: Allowances,
     pub(crate) draft_rates: DraftRates,

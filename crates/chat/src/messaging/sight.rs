@@ -1,9 +1,6 @@
 //! The sequence numbers of one reader, in its positions and in the conversation.
 
-use std::sync::atomic::Ordering;
-
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::Capability;
 use eunoe_core::data::{DeskOf, Sight, Viewer};
 use eunoe_types::{ConversationId, Seq};
 
@@ -18,6 +15,11 @@ impl super::Position {
     pub fn is_of_visitor(self) -> bool {
         self.seq.0 & PUBLIC != 0
     }
+}
+
+/// Returns the sequence number for a reader's position.
+pub(crate) fn position_seq(viewer: Viewer, shown: Seq) -> Seq {
+    Seq(shown.0 | if viewer.is_visitor { PUBLIC } else { 0 })
 }
 
 /// Returns the reader's number for the sequence number in a position.
@@ -41,20 +43,5 @@ impl ChatService {
     pub async fn sight(&self, id: &ConversationId, viewer: Viewer) -> ApiResult<Sight> {
         let desk = self.context.groups.of(id).ask(DeskOf(*id)).await?;
         Ok(Sight { desk, viewer })
-    }
-
-    /// Returns the sequence number for a reader's position. Before version 7 there is no note, and older nodes
-    /// would not understand the mark.
-    pub(crate) fn position_seq(&self, viewer: Viewer, shown: Seq) -> ApiResult<Seq> {
-        let control = self.context.groups.control();
-        let marks = &self.marks_positions;
-        if viewer.is_visitor
-            && !marks.load(Ordering::Relaxed)
-            && control.with_view(|view| Capability::Desk.is_enabled(view))??
-        {
-            marks.store(true, Ordering::Relaxed);
-        }
-        let is_marked = viewer.is_visitor && marks.load(Ordering::Relaxed);
-        Ok(Seq(shown.0 | if is_marked { PUBLIC } else { 0 }))
     }
 }

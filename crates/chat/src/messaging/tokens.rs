@@ -26,8 +26,7 @@ pub struct Position {
     pub seq: Seq,
     /// The last message revision that was seen, counted per conversation.
     pub revision: u64,
-    /// Whether content was withheld or fenced, so that its holder must be told if that has ended. Only from cluster
-    /// version 18 on.
+    /// Whether content was withheld or fenced, so that its holder must be told if that has ended.
     pub has_placeholders: bool,
 }
 
@@ -124,23 +123,21 @@ pub(super) struct MessagesPage {
     /// revisions made during paging.
     pub revision: u64,
     /// The control group's applied index before the first page was read. Such a tail must also report
-    /// erasures since then. `None` while some node cannot decode this field.
-    pub control_index: Option<u64>,
+    /// erasures since then.
+    pub control_index: u64,
 }
 
 impl MessagesPage {
     /// Encodes the token.
     pub(crate) fn encode(self) -> String {
         let mut e = Encoder::new();
-        e.u8(self.control_index.map_or(FORMAT, |_| FORMAT_WITH_CONTROL))
+        e.u8(FORMAT_WITH_CONTROL)
             .varint(u64::from(self.incarnation.0))
             .fixed(self.conversation.as_bytes())
             .u8(u8::from(self.backward))
             .varint(self.from.0)
-            .varint(self.revision);
-        if let Some(control_index) = self.control_index {
-            e.varint(control_index);
-        }
+            .varint(self.revision)
+            .varint(self.control_index);
         URL_SAFE_NO_PAD.encode(e.as_slice())
     }
 
@@ -154,8 +151,7 @@ impl MessagesPage {
                 from: Seq(d.varint()?),
                 revision: d.varint()?,
                 control_index: match format {
-                    FORMAT => None,
-                    FORMAT_WITH_CONTROL => Some(d.varint()?),
+                    FORMAT_WITH_CONTROL => d.varint()?,
                     unknown => return Err(DecodeError::UnknownTag(unknown)),
                 },
             })
@@ -239,15 +235,9 @@ mod tests {
             backward: true,
             from: Seq(9),
             revision: 1,
-            control_index: Some(400),
+            control_index: 400,
         };
-        let old_format = MessagesPage {
-            control_index: None,
-            ..page
-        };
-        for page in [page, old_format] {
-            assert_eq!(MessagesPage::decode(&page.encode()).ok(), Some(page));
-        }
+        assert_eq!(MessagesPage::decode(&page.encode()).ok(), Some(page));
         for bad in ["", "!", "AA", "AQ", &"A".repeat(500), &page.encode()[..10]] {
             let error = MessagesPage::decode(bad).expect_err("the token is invalid");
             assert_eq!(error.field.as_deref(), Some("page_token"));

@@ -12,8 +12,7 @@ use bytes::Bytes;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::custody::keys::{BARRIER_TIMEOUT, Keys};
 use eunoe_cluster::env::SystemEntropy;
-use eunoe_cluster::groups::{DataGroup, Groups, SubmitError, wait_changed};
-use eunoe_core::Capability;
+use eunoe_cluster::groups::{DataGroup, Groups, SubmitError};
 use eunoe_core::control::{self, Command, RightsAction, RightsCommand, WriteRecords};
 use eunoe_core::data::{self, Operation, RecordOf, RecordsUnder};
 use eunoe_core::record::{self, Expected, RecordName, RecordWrite, Sealed, StoredRecord, Written};
@@ -85,42 +84,6 @@ pub struct Records<'a> {
 }
 
 impl<'a> Records<'a> {
-    /// Returns whether every node supports records.
-    pub async fn are_supported(self) -> ApiResult<bool> {
-        self.supports(Capability::Records).await
-    }
-
-    /// Returns whether the cluster has a capability. A new cluster starts at version 1, and this waits until
-    /// it has raised that.
-    pub async fn supports(self, wanted: Capability) -> ApiResult<bool> {
-        let control = self.groups.control();
-        let mut applied = control.watch_applied();
-        let deadline = Instant::now() + WAIT_MAX;
-        loop {
-            applied.mark_unchanged();
-            let version = control.with_view(control::cluster_version)??;
-            if version > Some(1) || Instant::now() >= deadline {
-                return Ok(wanted.is_in(version));
-            }
-            let changed = wait_changed(&mut applied, deadline - Instant::now());
-            self.keys.while_held(changed).await?;
-        }
-    }
-
-    /// Fails unless every node supports records.
-    pub async fn require_support(self) -> ApiResult<()> {
-        self.require(Capability::Records).await
-    }
-
-    /// Fails unless the cluster has a capability.
-    pub async fn require(self, wanted: Capability) -> ApiResult<()> {
-        if self.supports(wanted).await? {
-            return Ok(());
-        }
-        let message = "this call is available once every node runs this release";
-        Err(ApiError::precondition("UPGRADE_UNDER_WAY", message))
-    }
-
     /// The data group that stores a record. `None` if the control group does.
     pub(crate) fn group(self, name: &RecordName) -> Option<DataGroup<'a>> {
         (!name.collection.is_control()).then(|| self.groups.of_shard(name.shard()))

@@ -6,9 +6,9 @@
 use std::collections::BTreeSet;
 
 use eunoe_cluster::api_error::ApiResult;
+use eunoe_core::control;
 use eunoe_core::data::RedactionReason;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
-use eunoe_core::{Capability, control};
 use eunoe_proto::record::Losses;
 use eunoe_types::{DecodeError, Decoder, Fault, Incarnation, Kid, MessageId};
 
@@ -90,13 +90,8 @@ impl Journal<'_> {
     }
 
     /// Whether it has the entries that only a confirmation reads.
-    pub(crate) async fn is_kept(self, capability: Capability) -> ApiResult<bool> {
-        let records = self.records;
-        Ok(
-            self.has_rules()?
-                && records.groups.is_in_use(self.owner)?
-                && records.supports(capability).await?,
-        )
+    pub(crate) fn is_kept(self) -> ApiResult<bool> {
+        Ok(self.has_rules()? && self.records.groups.is_in_use(self.owner)?)
     }
 
     pub(crate) fn write_of(self, entry: Entry) -> ApiResult<RecordWrite> {
@@ -119,7 +114,7 @@ impl Journal<'_> {
     /// import would store a lost message's text again. Its entry is not binding, which would block it after a restore.
     pub(crate) async fn record(self, entry: Entry) -> ApiResult<()> {
         let records = self.records;
-        if !records.groups.is_in_use(self.owner)? || !records.supports(Capability::Journal).await? {
+        if !records.groups.is_in_use(self.owner)? {
             return Ok(());
         }
         let writes = vec![self.write_of(entry)?];
@@ -165,7 +160,7 @@ impl Journal<'_> {
 
     /// Adds to an entry's content. Only a binding write makes a re-key due; any other waits for the next export.
     pub(super) async fn add(self, entry: Entry, lost: &[(u64, u64)], is_binding: bool) -> ApiResult<()> {
-        if lost.is_empty() || !self.is_kept(Capability::ValueJournal).await? {
+        if lost.is_empty() || !self.is_kept()? {
             return Ok(());
         }
         let stored = self.losses(entry)?;

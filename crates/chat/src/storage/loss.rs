@@ -42,7 +42,7 @@ impl<'a> Loss<'a> {
     /// Reads the conversation's holds and owners. A hold is placed in the control group and then raises the version, so
     /// either this or the data group sees it.
     pub async fn owners<'k>(&self, keeping: Keeping<'k>) -> ApiResult<ConversationOwners<'k>> {
-        if self.version.0 > Some(0) {
+        if self.version.0 > 0 {
             Box::pin(self.groups.control().read_barrier(BARRIER_TIMEOUT)).await?;
         }
         let owners = Box::pin(keeping.conversation(self.id)).await?;
@@ -62,8 +62,9 @@ impl<'a> Loss<'a> {
 
     /// Proposes the change and journals it. The reply is a conflict if the conversation has another version by then.
     pub async fn commit(&self, change: Operation<'_>, trace: Trace<'_>, _: Unkept) -> ApiResult<Reply> {
-        let operation = match (change, trace, self.version.0) {
-            (Operation::Desk(id, action), Trace::Details(journal, names), Some(version)) => {
+        let Version(version) = self.version;
+        let operation = match (change, trace) {
+            (Operation::Desk(id, action), Trace::Details(journal, names)) => {
                 let lost = Vec::from_iter(names.iter().map(|name| (*name, version)));
                 journal.add(Entry::Details, &lost, false).await?;
                 // This raises the version, by which a restore recognises older data.
@@ -72,7 +73,7 @@ impl<'a> Loss<'a> {
                     DeskAction::AtVersion(version, Box::new(action)),
                 ))
             }
-            (change, ..) => self.version.encode(change),
+            (change, _) => self.version.encode(change),
         };
         let deadline = Instant::now() + CAPACITY_TIMEOUT;
         let submitted = self.groups.submit(&self.id, operation, deadline).await?;

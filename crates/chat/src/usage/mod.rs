@@ -6,7 +6,6 @@ pub(crate) mod tasks;
 use std::sync::Arc;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
 use eunoe_proto::policy::{ListUsageRequest, ListUsageResponse, Usage};
 use eunoe_proto::record::StoredUsage;
 use eunoe_types::{Kid, TenantId, TimeMs};
@@ -28,7 +27,6 @@ impl UsageService {
     /// Returns a page of all tenants.
     pub async fn list(&self, request: &ListUsageRequest) -> ApiResult<ListUsageResponse> {
         let (tenants, next_page_token) = self.context.named_tenants(&request.page_token).await?;
-        self.context.records().require(Capability::Usage).await?;
         let measuring = request.measure && !self.requests.measured().await;
         let tenants = tenants.into_iter().map(|(kid, name)| self.usage(kid, name));
         Ok(ListUsageResponse {
@@ -41,7 +39,6 @@ impl UsageService {
     /// Sets or removes a quota. The responding nodes enforce it when this returns.
     pub async fn set_quota(&self, tenant: &TenantId, bytes: Option<u64>) -> ApiResult<Usage> {
         self.context.keys.barrier().await?;
-        self.context.records().require(Capability::Usage).await?;
         let kid = self.context.tenant(tenant).await?.key().kid();
         self.update(kid, |stored| stored.quota_bytes = bytes).await?;
         // Nodes count no writes of a tenant without a quota.

@@ -6,8 +6,8 @@ use std::time::Duration;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::groups::{usage, wait_changed};
 use eunoe_cluster::node_error::NodeError;
+use eunoe_core::StateView;
 use eunoe_core::record::{self, Collection};
-use eunoe_core::{Capability, StateView};
 use eunoe_proto::record::StoredUsage;
 use eunoe_raft::watch;
 use eunoe_types::{Kid, limits};
@@ -141,11 +141,7 @@ impl UsageService {
     async fn measure(&self, scope: Scope) -> ApiResult<()> {
         let groups = &self.context.groups;
         let before = self.records_in(scope)?;
-        if before.is_empty()
-            || !groups
-                .control()
-                .with_view(|view| Capability::Usage.is_enabled(view))??
-        {
+        if before.is_empty() {
             return Ok(());
         }
         let started = groups.clock().date_or_own();

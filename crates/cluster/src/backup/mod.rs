@@ -31,9 +31,9 @@ use eunoe_backup::{
     BackupError, Destination, DestinationLocation, Header, SetManifest, Source, Stored, UploadId,
     WrittenBackupSet,
 };
+use eunoe_core::StateView;
 use eunoe_core::control::{self, BackupSetKind, Command, RecordBackup, Rejection, Reply};
 use eunoe_core::placement::Site;
-use eunoe_core::{Capability, StateView};
 use eunoe_keyring::Keyring;
 use eunoe_raft::{GroupHandle, PinnedSnapshot, RaftNode, ReadError};
 use eunoe_types::{ErrorCode, Fault, GroupId, NodeId, Realm, Retry, TimeMs};
@@ -400,9 +400,7 @@ impl Backups {
     fn header(&self, kind: BackupSetKind, position: SetPosition) -> ApiResult<Header> {
         let genesis = self.control().with_view(control::genesis)??;
         let genesis = genesis.ok_or_else(|| Fault::broken("a realm with an epoch has no genesis"))?;
-        let start = |view: &dyn StateView| match kind == BackupSetKind::Keys
-            && Capability::EpochStarts.is_enabled(view)?
-        {
+        let start = |view: &dyn StateView| match kind == BackupSetKind::Keys {
             true => rollback::epoch_start(view, position.epoch),
             false => Ok(None),
         };

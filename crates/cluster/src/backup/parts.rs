@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use eunoe_backup::{BackupError, Header, Part, Source};
+use eunoe_core::ShardMap;
 use eunoe_core::control::{self, GroupPhase, GroupReplicas};
-use eunoe_core::{Capability, ShardMap};
 use eunoe_proto::peer::{UploadPartRequest, UploadPartResponse};
 use eunoe_raft::{PinnedSnapshot, TransportError};
 use eunoe_types::{ErrorCode, GroupId, NodeId, TimeMs};
@@ -82,11 +82,7 @@ impl Backups {
     /// Returns the groups that have no quorum, if the cluster can save them from one replica.
     pub(super) async fn without_quorum(&self, shards: &ShardMap) -> ApiResult<Vec<GroupId>> {
         let groups = &self.parts.groups;
-        if groups.table().is_none()
-            || !self
-                .control()
-                .with_view(|view| Capability::GroupRecovery.is_enabled(view))??
-        {
+        if groups.table().is_none() {
             return Ok(Vec::new());
         }
         let lacks_it = async |id| {

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_core::StateView;
 use eunoe_core::control::{self, Command};
-use eunoe_core::{Capability, StateView};
 use eunoe_types::{Fault, NodeId};
 
 use crate::context::NodeContext;
@@ -42,8 +42,7 @@ pub async fn report_destination(shared: Arc<NodeContext>) -> Result<(), NodeErro
 
 /// Returns whether the recorded report is outdated. Nodes of a cluster without backups report nothing.
 fn is_due(view: &dyn StateView, own: NodeId, has_destination: bool) -> Result<bool, Fault> {
-    Ok(Capability::BackupRule.is_enabled(view)?
-        && control::is_admitted(view, own)?
+    Ok(control::is_admitted(view, own)?
         && control::reported_destination(view, own)? != Some(has_destination)
         && (has_destination || control::uses_backups(view)?))
 }

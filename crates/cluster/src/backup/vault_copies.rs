@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_core::StateView;
 use eunoe_core::control::{self, Command, ReportVaultCopy, VaultCopies, VaultCopy};
-use eunoe_core::{Capability, StateView};
 use eunoe_raft::GroupHandle;
 use eunoe_types::{ErrorCode, Fault, NodeId};
 use tokio::time::{Instant, sleep};
@@ -69,9 +69,7 @@ pub async fn report(shared: Arc<NodeContext>) -> Result<(), NodeError> {
 
 /// Nodes of a cluster without copies report nothing.
 fn due(view: &dyn StateView, own: NodeId, offers: bool) -> Result<Option<Due>, Fault> {
-    let may_report = Capability::VaultCopies.is_enabled(view)?
-        && control::is_admitted(view, own)?
-        && control::suspension(view, own)?.is_none();
+    let may_report = control::is_admitted(view, own)? && control::suspension(view, own)?.is_none();
     let Some(needed) = control::share_to_copy(view, own)?.filter(|_| may_report) else {
         return Ok(None);
     };

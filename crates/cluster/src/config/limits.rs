@@ -11,8 +11,6 @@ use super::permits::CallLimits;
 pub struct Limits {
     /// Messages per second per tenant on this node.
     pub tenant_messages_per_second: u32,
-    /// Accepted for earlier configurations. It has no effect.
-    pub round_interval_ms: u32,
     /// Proposals per group that may await a reply.
     pub proposals_in_flight: usize,
     /// A snapshot is built once this many bytes have been logged since the last one.
@@ -56,7 +54,6 @@ impl Default for Limits {
         let sized = Machine::SMALLEST.sizes();
         Self {
             tenant_messages_per_second: 100_000,
-            round_interval_ms: 0,
             proposals_in_flight: raft.proposals_in_flight_max,
             snapshot_log_bytes: raft.snapshot_log_bytes,
             block_cache_bytes: sized.block_cache_bytes,
@@ -95,7 +92,6 @@ impl Limits {
             (1..=10_000_000).contains(&self.tenant_messages_per_second),
             "limits.tenant_messages_per_second",
         )?;
-        between(self.round_interval_ms <= 50, "limits.round_interval_ms")?;
         between(
             (1..=1 << 20).contains(&self.proposals_in_flight),
             "limits.proposals_in_flight",
@@ -157,7 +153,11 @@ pub(super) struct LimitsFile {
     memory_bytes: Option<u64>,
     /// Messages per second per tenant on this node: 1 to 10,000,000.
     tenant_messages_per_second: Option<u32>,
-    /// Has no effect, because rounds adapt to the load: 0 to 50.
+    /// Has no effect, because rounds adapt to the load.
+    #[expect(
+        dead_code,
+        reason = "a node must not refuse its configuration in the middle of an upgrade"
+    )]
     round_interval_ms: Option<u32>,
     /// Proposals per group that may await a reply: 1 to 1,048,576.
     proposals_in_flight: Option<usize>,
@@ -224,7 +224,6 @@ impl LimitsFile {
             tenant_messages_per_second: self
                 .tenant_messages_per_second
                 .unwrap_or(default.tenant_messages_per_second),
-            round_interval_ms: self.round_interval_ms.unwrap_or(default.round_interval_ms),
             proposals_in_flight: self.proposals_in_flight.unwrap_or(default.proposals_in_flight),
             snapshot_log_bytes: self.snapshot_log_bytes.unwrap_or(default.snapshot_log_bytes),
             block_cache_bytes: self.block_cache_bytes.unwrap_or(sized.block_cache_bytes),

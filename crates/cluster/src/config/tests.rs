@@ -92,7 +92,6 @@ fn settings_that_are_given_replace_the_defaults() {
             memtable_bytes: 1 << 29,
             compaction_bytes_per_second: 1 << 28,
             cached_conversations: 300,
-            round_interval_ms: 12,
             client_connections_per_address: 5,
             tails: CallLimits {
                 per_person: 3,

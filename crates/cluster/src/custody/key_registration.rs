@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, NodeKeys, Reply};
 use eunoe_evidence::Statement;
 use eunoe_types::{Fault, GroupId, NodeId};
@@ -33,9 +32,8 @@ impl TransferSigner for NodeContext {
             return false;
         };
         let registered = control.with_view(|view| {
-            // Earlier releases do not sign. A realm starts at the first version, because no node has keys in
-            // an empty log.
-            let is_required = Capability::SignedRootRequests.is_enabled(view)?;
+            // The shares of the first root are sent before genesis, when no node can have keys in the log.
+            let is_required = control::genesis(view)?.is_some();
             Ok::<_, Fault>((is_required, control::keys_of(view, taker)?))
         });
         let Ok(Ok((is_required, registered))) = registered else {

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use eunoe_core::Capability;
 use eunoe_core::control::Process;
 use eunoe_crypto::{DeferredShare, SecretBytes};
 use eunoe_raft::{Removal, TransportError};
@@ -248,12 +247,12 @@ pub struct PeerState {
     pub genesis: bool,
     /// Whether it is transferring its leaderships and accepting no new ones.
     pub draining: bool,
-    /// The voters to which its link works. Releases before cluster version 7 report none.
+    /// The voters to which its link works.
     pub reaches: Vec<NodeId>,
-    /// Its links to all voters. Releases before cluster version 18 report none.
+    /// Its links to all voters.
     pub links: Links,
-    /// How long its disk takes to store a log entry. `None` from those releases.
-    pub sync_time: Option<Duration>,
+    /// How long its disk takes to store a log entry.
+    pub sync_time: Duration,
     /// The groups that it does not want back yet, because it lately could not lead them well.
     pub resting: Vec<GroupId>,
     /// Whether the requesting node is a voter or has received the root before.
@@ -275,25 +274,23 @@ pub struct PeerState {
     pub backup_failure: Option<String>,
     /// Whether it backs the cluster up at an interval when it leads.
     pub schedules_backups: bool,
-    /// Whether the node prefers the same leader for all groups. Earlier releases spread them by default.
-    pub prefers_one_leader: bool,
     /// The groups that the node leads although no majority responds to it.
     pub without_quorum: Vec<GroupId>,
     /// How reliably its vault erases.
     pub vault: VaultClass,
-    /// The authorities that it depends on. `None` from releases before cluster version 8.
+    /// The authorities that it depends on.
     pub trust: Option<Trust>,
-    /// A hash of the settings that decide which clients it accepts. `None` from releases before cluster version 18.
+    /// A hash of the settings that decide which clients it accepts.
     pub grants_sha256: Option<[u8; 32]>,
     /// Its wall-clock time.
     pub time: TimeMs,
-    /// The cluster's time as it keeps it. `None` until it has read the clocks, and from older releases.
+    /// The cluster's time as it keeps it. `None` until it has read the clocks.
     pub clock: Option<ClockReport>,
     /// The maximum duration of its leases, in milliseconds.
     pub lease_ms: u64,
     /// The newest cluster version that its release can run.
     pub version: u32,
-    /// Its recent load. `None` unless it serves clients, and from older releases.
+    /// Its recent load. `None` unless it serves clients.
     pub load: Option<Load>,
     /// Whether its disk is too full for another replica.
     pub disk_is_full: bool,
@@ -316,13 +313,6 @@ impl std::fmt::Debug for Load {
 }
 
 impl PeerState {
-    /// The voters to which its link works. `None` if its release does not report them.
-    pub fn reached(&self) -> Option<&[NodeId]> {
-        Capability::Reachability
-            .is_in(Some(self.version))
-            .then_some(&self.reaches)
-    }
-
     /// The node's current process, as the log identifies it in root grants.
     pub fn process(&self) -> Process {
         Process {

@@ -71,7 +71,7 @@ pub(super) async fn distribute(
         return Err(RekeyError::TooFewShares(stored.len()));
     }
     let failed: Vec<NodeId> = present.into_iter().filter(|id| !stored.contains(id)).collect();
-    if recipients.absent.is_some() && !failed.is_empty() {
+    if !failed.is_empty() {
         return Err(RekeyError::NotStored(failed));
     }
     let commitments = root_commitments(&dealt, stored);
@@ -87,10 +87,12 @@ async fn record_share_keys(
     dealt: &DealtRoot,
     recipients: &Recipients,
 ) -> Result<Vec<DeferredShare>, RekeyError> {
-    let Some(absent) = &recipients.absent else {
-        return Ok(Vec::new());
-    };
-    let keys = derive_share_keys(dealt, slot.into(), &recipients.sharing.holders, absent)?;
+    let keys = derive_share_keys(
+        dealt,
+        slot.into(),
+        &recipients.sharing.holders,
+        &recipients.absent,
+    )?;
     let deferred = defer_shares(dealt, &keys)?;
     propose(shared, Command::RecordShareKeys(keys).encode()).await?;
     Ok(deferred)

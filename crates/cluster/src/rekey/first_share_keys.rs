@@ -1,12 +1,12 @@
 //! The share keys of a root that no re-key attempt recorded them for: a realm's first root, that of a restore,
-//! and one from before cluster version 8. They are recorded while enough shares exist to derive them. Without
+//! and one from a release that recorded none. They are recorded while enough shares exist to derive them. Without
 //! them, a holder that is away during the next re-key might get no deferred share.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_core::StateView;
 use eunoe_core::control::{self, Command, EpochRow, RootRow, ShareKeys};
-use eunoe_core::{Capability, StateView};
 use eunoe_types::Fault;
 
 use super::proposal::propose;
@@ -53,9 +53,6 @@ pub async fn record(shared: Arc<NodeContext>) -> Result<(), NodeError> {
 
 /// Returns the current root if the control group would accept its keys.
 fn recordable_root(view: &dyn StateView) -> Result<Option<(EpochRow, RootRow)>, Fault> {
-    if !Capability::FirstShareKeys.is_enabled(view)? {
-        return Ok(None);
-    }
     let is_stored_by_all = |root: &RootRow| {
         root.commitments
             .as_ref()

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use eunoe_core::StateView;
 use eunoe_core::control::{self, NodeState, Process, ShareKey};
-use eunoe_core::{Capability, StateView};
 use eunoe_keyring::share_with_absent;
 use eunoe_raft::Members;
 use eunoe_types::sabotage::{self, Sabotage};
@@ -22,14 +22,14 @@ use crate::peer::outcome::PeerState;
 pub(super) struct Recipients {
     pub(super) processes: Vec<Process>,
     pub(super) sharing: control::Sharing,
-    /// The keys of the absent nodes. `None` before cluster version 8, which defers no shares.
-    pub(super) absent: Option<Vec<ShareKey>>,
+    /// The keys of the absent nodes.
+    pub(super) absent: Vec<ShareKey>,
 }
 
 impl Recipients {
     /// The holders that must store their shares.
     pub(super) fn present(&self) -> Vec<NodeId> {
-        let is_absent = |id: &NodeId| self.absent.iter().flatten().any(|key| key.node == *id);
+        let is_absent = |id: &NodeId| self.absent.iter().any(|key| key.node == *id);
         self.sharing
             .holders
             .iter()
@@ -51,7 +51,6 @@ pub struct Candidates {
     away: Vec<NodeId>,
     /// The number of voters of which the threshold is a majority.
     voters: usize,
-    can_defer: bool,
 }
 
 impl Candidates {
@@ -63,7 +62,6 @@ impl Candidates {
         let own = shared.config.node_id;
         let members = control.leadership().members;
         let eligible = control.with_view(|view| eligible_holders(view, &members))??;
-        let can_defer = control.with_view(|view| Capability::DeferredShares.is_enabled(view))??;
         // A node outside the group would not learn of the attempt.
         let given = control.with_view(root_recipients)??.into_iter();
         let given: Vec<NodeId> = given.filter(|id| members.nodes.contains_key(id)).collect();
@@ -77,11 +75,7 @@ impl Candidates {
             .collect();
         let vaults = states.iter().map(|state| (state.node, state.vault_unresponsive));
         let vaults: BTreeMap<NodeId, bool> = vaults.chain([(own, shared.vault_is_unresponsive())]).collect();
-        let can_store = |id: &NodeId| {
-            let is_unresponsive = vaults.get(id);
-            is_unresponsive.is_some_and(|is_unresponsive| !(can_defer && *is_unresponsive))
-                && !failed.contains(id)
-        };
+        let can_store = |id: &NodeId| vaults.get(id) == Some(&false) && !failed.contains(id);
         let holders = eligible.voters.iter().chain(&eligible.recovery).copied();
         let (present, mut away): (Vec<NodeId>, Vec<NodeId>) = holders.partition(can_store);
         away.extend(&eligible.deferred);
@@ -96,7 +90,6 @@ impl Candidates {
             present,
             away,
             voters,
-            can_defer,
         })
     }
 
@@ -124,10 +117,9 @@ pub(super) async fn recipients(
         present,
         away,
         voters,
-        can_defer,
     } = candidates;
     let mut keys = Vec::new();
-    if can_defer && !away.is_empty() && !sabotage::is(Sabotage::AbsentHolderLeftOut) {
+    if !away.is_empty() && !sabotage::is(Sabotage::AbsentHolderLeftOut) {
         let known = current_share_keys(shared, &states, &present).await?;
         keys.extend(
             away.iter()
@@ -144,7 +136,7 @@ pub(super) async fn recipients(
             .filter(|process| given.contains(&process.node))
             .collect(),
         sharing,
-        absent: can_defer.then_some(keys),
+        absent: keys,
     })
 }
 
@@ -195,12 +187,9 @@ pub(super) fn eligible_holders(view: &dyn StateView, members: &Members) -> Resul
     let recovery = control::recovery_holders(view)?;
     let barred = control::suspended(view)?;
     let suspended = members.voters.iter().filter(|id| barred.contains(id)).count();
-    let mut deferred = Vec::new();
-    if Capability::SuspendedHolders.is_enabled(view)? {
-        let staying = unretired(view)?.filter(|node| node.state != NodeState::Leaving);
-        let staying = staying.map(|node| node.id);
-        deferred.extend(staying.filter(|id| barred.contains(id) && members.voters.contains(id)));
-    }
+    let staying = unretired(view)?.filter(|node| node.state != NodeState::Leaving);
+    let staying = staying.map(|node| node.id);
+    let deferred = Vec::from_iter(staying.filter(|id| barred.contains(id) && members.voters.contains(id)));
     let voters = members.voters.iter().copied();
     let voters: Vec<NodeId> = voters.filter(|id| sharers.contains(id)).collect();
     let may_join = |id: &NodeId| voters.len() > 1 && sharers.contains(id) && members.nodes.contains_key(id);

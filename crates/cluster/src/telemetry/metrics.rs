@@ -167,7 +167,7 @@ metrics! {
              has a known expiry; 0 once it has expired");
         RESIDENCY_ENTRIES_LEFT = ("eunoe_residency_entries_left", Kind::Gauge, "1", [], "Residency entries (locations of nodes and of copies of the data) \
              that the transparency log can still take before a residency report needs \
-             pages, which releases before 0.4.0 cannot verify");
+             pages");
         SHARE_KEPT = ("eunoe_root_share_kept", Kind::Gauge, "1", [], "1 if the node's vault is responding and holds a share of the current root");
         ROOT_THRESHOLD = ("eunoe_root_threshold", Kind::Gauge, "1", [], "Shares required to reconstruct the current root after all nodes \
              have stopped; if fewer remain, all data is lost");

@@ -1,6 +1,5 @@
 //! An operator's confirmation that the nodes' wall clocks are right.
 
-use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, ConfirmTime, Rejection, Reply};
 use eunoe_types::{Fault, TimeMs};
 
@@ -39,12 +38,6 @@ pub async fn confirm_time(
     let clocks = read_clocks(groups, peers).await?;
     let time = clocks.majority_time().ok_or_else(too_few_clocks)?;
     check(time, groups.clock().confirmed(), expected, direction)?;
-    if !control.with_view(|view| Capability::ConfirmedTime.is_enabled(view))?? {
-        return Err(ApiError::precondition(
-            "UPGRADE_UNDER_WAY",
-            "not all nodes run a release that supports this yet",
-        ));
-    }
     let command = Command::ConfirmTime(ConfirmTime {
         after,
         clocks: clocks.for_command(|time| time),

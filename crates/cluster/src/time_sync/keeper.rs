@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_core::StateView;
 use eunoe_core::control::{self, Command, ConfirmTime};
-use eunoe_core::{Capability, StateView};
 use eunoe_types::{Fault, TimeMs};
 
 use super::token_revocations;
@@ -99,12 +99,7 @@ async fn confirm_after_grace(groups: &Groups, clocks: &Clocks) -> Result<(), Fau
         return Ok(());
     };
     // A concurrent round may have replaced the readings that the grace period was checked against.
-    let is_of_round = track.is_majority_of(clocks);
-    if !is_of_round
-        || !groups
-            .control()
-            .with_view(|view| Capability::ConfirmedTime.is_enabled(view))??
-    {
+    if !track.is_majority_of(clocks) {
         return Ok(());
     }
     let command = Command::ConfirmTime(ConfirmTime {

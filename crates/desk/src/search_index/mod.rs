@@ -16,7 +16,7 @@ use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
 use eunoe_cluster::groups::{DataGroup, QueryError, RemoteError};
 use eunoe_core::data::{self, Activity};
-use eunoe_core::{Capability, ShardRange, StateView};
+use eunoe_core::{ShardRange, StateView};
 use eunoe_proto::peer::{self, FindCandidatesRequest, FindCandidatesResponse};
 use eunoe_raft::GroupHandle;
 use eunoe_search::{Candidate, Position};
@@ -149,15 +149,7 @@ impl Question {
         };
         let response = match group.current_replica() {
             Some(handle) => indexer.answer(&Replica { handle, shards }, request).await?,
-            None if indexer
-                .context
-                .records()
-                .supports(Capability::SearchIndex)
-                .await? =>
-            {
-                group.remote().find_candidates(request).await
-            }
-            None => None,
+            None => group.remote().find_candidates(request).await,
         };
         Ok(response.and_then(|FindCandidatesResponse { candidates, rest }| {
             let rest = rest.map_or(Some(None), |it| decode(it).map(Some))?;

@@ -21,7 +21,7 @@ pub(super) fn check<'a>(members: impl Iterator<Item = &'a Node>) -> Vec<Finding>
         let Some(seconds) = node.issuer_left_seconds else {
             check.warn(
                 format!("The authorities of node {} are unknown.", node.id),
-                "Start or upgrade the node before the next stage of replacing the authority.",
+                "Start the node before the next stage of replacing the authority.",
             );
             continue;
         };

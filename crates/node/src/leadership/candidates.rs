@@ -66,7 +66,7 @@ pub(crate) fn suspended(groups: &Groups) -> Vec<NodeId> {
 
 fn report_of(state: &PeerState) -> Report {
     Report {
-        reaches: state.reached().map(<[NodeId]>::to_vec),
+        reaches: state.reaches.clone(),
         links: state.links.clone(),
         sync_time: state.sync_time,
         unsealed: state.unsealed,
@@ -83,9 +83,9 @@ fn report_of(state: &PeerState) -> Report {
 fn own_report(shared: &NodeContext, groups: &Groups) -> Report {
     let links = shared.links.own();
     Report {
-        reaches: Some(eunoe_cluster::links::reached(&links)),
+        reaches: eunoe_cluster::links::reached(&links),
         links,
-        sync_time: Some(eunoe_raft::sync_time(&groups.local())),
+        sync_time: eunoe_raft::sync_time(&groups.local()),
         unsealed: shared.keyring.unsealed().is_ok(),
         draining: false,
         resting: Vec::new(),

@@ -19,11 +19,10 @@ const UNFIT_MARGIN: Duration = Duration::from_millis(250);
 /// What a node reports about itself.
 #[derive(Clone)]
 pub(super) struct Report {
-    /// The voters that it can call. `None` if its release does not report them.
-    pub(super) reaches: Option<Vec<NodeId>>,
+    /// The voters that it can call.
+    pub(super) reaches: Vec<NodeId>,
     pub(super) links: Links,
-    /// `None` if its release measures neither this nor its links.
-    pub(super) sync_time: Option<Duration>,
+    pub(super) sync_time: Duration,
     pub(super) unsealed: bool,
     pub(super) draining: bool,
     pub(super) resting: Vec<GroupId>,
@@ -200,14 +199,11 @@ impl Network<'_> {
         self.electorate.voters.contains(&node) && !self.electorate.suspended.contains(&node)
     }
 
-    /// A node without a report is assumed to call every node. One of an earlier release calls those with a report.
+    /// A node without a report is assumed to call every node.
     fn calls(&self, from: NodeId, to: NodeId) -> bool {
         self.reports
             .get(&from)
-            .is_none_or(|report| match &report.reaches {
-                Some(reaches) => reaches.contains(&to),
-                None => self.reports.contains_key(&to),
-            })
+            .is_none_or(|report| report.reaches.contains(&to))
     }
 
     /// The other voters with which the calls of `node` work in both directions.
@@ -227,17 +223,9 @@ impl Network<'_> {
         self.connections(node).count() >= self.followers_needed()
     }
 
-    /// Whether a voter runs a release that measures nothing, and prefers its default leader whatever that lacks.
-    fn has_earlier_release(&self) -> bool {
-        let voters = self.electorate.voters.iter();
-        voters
-            .filter_map(|voter| self.reports.get(voter))
-            .any(|report| report.sync_time.is_none())
-    }
-
     /// Only the control group's leader makes backups.
     fn backups(&self, node: NodeId) -> Backups {
-        match self.electorate.group.is_control() && !self.has_earlier_release() {
+        match self.electorate.group.is_control() {
             true => self.reports[&node].backups,
             false => Backups::default(),
         }
@@ -245,18 +233,9 @@ impl Network<'_> {
 
     /// How long a commit would take if `node` led: until it and its nearest majority have stored the entry.
     ///
-    /// `None` without a majority. Likewise while a voter runs a release that measures nothing, because that would hand
-    /// the group back to a slow node.
+    /// `None` without a majority.
     fn cost(&self, node: NodeId) -> Option<Duration> {
-        if self.has_earlier_release() {
-            return None;
-        }
-        let sync_time = |node| {
-            self.reports
-                .get(&node)
-                .and_then(|it| it.sync_time)
-                .unwrap_or_default()
-        };
+        let sync_time = |node| self.reports.get(&node).map_or(Duration::ZERO, |it| it.sync_time);
         let round_trip = |from, to| *self.reports.get(&from)?.links.get(&to)?;
         let stored_on =
             |other| Some(round_trip(node, other).max(round_trip(other, node))? + sync_time(other));

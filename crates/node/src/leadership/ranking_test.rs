@@ -18,8 +18,8 @@ impl Cluster {
                     .iter()
                     .map(|other| (*other, Some(Duration::from_millis(24))))
                     .collect(),
-                reaches: Some(others),
-                sync_time: Some(Duration::from_millis(1)),
+                reaches: others,
+                sync_time: Duration::from_millis(1),
                 unsealed: true,
                 draining: false,
                 resting: Vec::new(),
@@ -53,7 +53,7 @@ impl Cluster {
     pub(in crate::leadership) fn cut(self, from: &[u64], to: u64) -> Self {
         self.change(from, |report| {
             report.links.insert(NodeId(to), None);
-            report.reaches = Some(eunoe_cluster::links::reached(&report.links));
+            report.reaches = eunoe_cluster::links::reached(&report.links);
         })
     }
 
@@ -127,25 +127,6 @@ fn a_successor_needs_a_majority() {
 }
 
 #[test]
-fn a_node_of_an_earlier_release_counts_as_reaching_the_same_nodes() {
-    let earlier = |nodes: &[u64]| {
-        Cluster::of(3).change(nodes, |report| {
-            report.reaches = None;
-            report.links.clear();
-            report.sync_time = None;
-        })
-    };
-    assert!(earlier(&[2]).cut(&[1], 3).successors().is_empty());
-    assert!(earlier(&[2, 3]).successors().is_empty());
-    assert_eq!(earlier(&[2]).cut(&[1], 3).sealed(&[1]).successors(), [2]);
-    assert_eq!(earlier(&[2]).cut(&[3], 1).successors(), [2]);
-    assert!(
-        earlier(&[3]).far(1, 600).successors().is_empty(),
-        "it would hand the group back"
-    );
-}
-
-#[test]
 fn slow_links_and_a_slow_disk_count_only_in_comparison() {
     let judged = |cluster: Cluster| {
         let ranking = cluster.seen_by(1);
@@ -156,7 +137,7 @@ fn slow_links_and_a_slow_disk_count_only_in_comparison() {
     assert_eq!(judged(Cluster::of(3).far(1, 70)), (true, None));
     assert_eq!(judged(Cluster::of(3).far(1, 300)), very_slow);
     assert_eq!(judged(Cluster::of(3).far(1, 400).far(2, 400)), (false, None));
-    let slow_disk = |report: &mut Report| report.sync_time = Some(Duration::from_millis(400));
+    let slow_disk = |report: &mut Report| report.sync_time = Duration::from_millis(400);
     assert_eq!(judged(Cluster::of(3).change(&[1], slow_disk)), very_slow);
     let all_need_that_disk = Cluster::of(3).change(&[1], slow_disk).cut(&[2], 3);
     assert_eq!(judged(all_need_that_disk), (false, None));

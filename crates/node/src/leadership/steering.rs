@@ -99,10 +99,9 @@ async fn return_to(shared: &NodeContext, group: &GroupHandle, to: NodeId) {
     if shared.is_draining() || group.leadership().members.is_changing() || !is_caught_up(group, to) {
         return;
     }
-    // The node may have started to shut down since its report. One of an earlier release may prefer another leader,
-    // and hand the group back.
+    // The node may have started to shut down since its report.
     match shared.peers.ping(to).await {
-        Ok(state) if state.unsealed && !state.draining && state.prefers_one_leader => {}
+        Ok(state) if state.unsealed && !state.draining => {}
         Ok(_) | Err(_) => return,
     }
     match group.transfer_leader(to, TRANSFER_TIMEOUT).await {

@@ -12,8 +12,8 @@ use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::groups::wait_changed;
 use eunoe_cluster::node_error::NodeError;
 use eunoe_cluster::peer::outcome::ProposeOutcome;
+use eunoe_core::StateView;
 use eunoe_core::control::{self, AddressCommand, Addresses, Command, NodeRow, Reply, ReportAddresses};
-use eunoe_core::{Capability, StateView};
 use eunoe_raft::GroupHandle;
 use eunoe_types::{Fault, GroupId, NodeId};
 
@@ -91,9 +91,6 @@ fn unreported(
     view: &dyn StateView,
     report: &ReportAddresses,
 ) -> Result<Option<(Addresses, Addresses)>, Fault> {
-    if !Capability::AddressChanges.is_enabled(view)? {
-        return Ok(None);
-    }
     let Some(row) = control::node(view, report.node)?.filter(|row| row.state.is_admitted()) else {
         return Ok(None);
     };

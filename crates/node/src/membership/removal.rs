@@ -8,7 +8,6 @@ use std::time::Duration;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::peer::outcome::GroupChange;
-use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, Rejection, RemovalCommand, RemovalRequest, Reply};
 use eunoe_raft::{GroupHandle, Removal};
 use eunoe_types::{Fault, NodeId, Retry};
@@ -135,14 +134,7 @@ async fn check(shared: &NodeContext, request: RemovalRequest) -> ApiResult<()> {
 async fn record(shared: &NodeContext, request: RemovalRequest) -> ApiResult<()> {
     let control = control_group(shared)?;
     control.read_barrier(CHANGE_TIMEOUT).await?;
-    let version = control.with_view(control::cluster_version)??;
-    if Capability::RecordedRemovals.is_in(version) {
-        propose(shared, &Command::Removal(RemovalCommand::Start(request))).await
-    } else if request.lost {
-        Ok(())
-    } else {
-        propose(shared, &Command::MarkLeaving(request.node)).await
-    }
+    propose(shared, &Command::Removal(RemovalCommand::Start(request))).await
 }
 
 /// Runs the remaining steps. The node first leaves every group, so that it receives nothing more. Then it
@@ -167,10 +159,9 @@ async fn check_not_cancelled(shared: &NodeContext, request: RemovalRequest) -> A
     let control = control_group(shared)?;
     control.read_barrier(CHANGE_TIMEOUT).await?;
     let is_wanted = control.with_view(|view| {
-        let is_unrecorded = request.lost && !Capability::RecordedRemovals.is_enabled(view)?;
         let is_pending =
             control::pending_removal(view, request.node)?.is_some_and(|now| now.lost == request.lost);
-        Ok::<_, Fault>(is_unrecorded || is_pending || !control::is_admitted(view, request.node)?)
+        Ok::<_, Fault>(is_pending || !control::is_admitted(view, request.node)?)
     })??;
     if !is_wanted {
         return Err(ApiError::precondition(

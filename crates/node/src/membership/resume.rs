@@ -159,7 +159,7 @@ async fn attempt(shared: &NodeContext, entry: &mut Unfinished) -> Result<(), Fau
 async fn run(shared: &NodeContext, row: &NodeRow, step: Step) -> ApiResult<()> {
     match step {
         Step::Add { is_recovery_holder } => {
-            // Before cluster version 8, an interrupted removal as lost leaves the same state.
+            // A removal as lost that an earlier release did not record leaves the same state.
             if !removal::responds(shared, row.id).await {
                 return Err(ApiError::precondition(
                     "NODE_SILENT",

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use eunoe_core::Capability;
 use eunoe_core::control::{
     Command, GroupPhase, GroupReplicas, Rejection, ReplicaCommand, ReplicaSettings, ReplicaTable,
     ReplicaTarget, Reply,
@@ -27,7 +26,6 @@ pub async fn set_replicas(
 ) -> ApiResult<()> {
     let groups = caught_up(shared).await?;
     let settings = change(groups.table().map(|table| table.settings).unwrap_or_default());
-    check_version(&groups, Capability::ReplicaTable)?;
     let nodes = Absences::default().survey(shared, &groups, settings).await?;
     let table = groups.table();
     if table.as_ref().is_none_or(|table| {
@@ -194,16 +192,6 @@ pub async fn split_groups(shared: &NodeContext, wanted: u32) -> ApiResult<u32> {
         }
     }
     Ok(groups.shards().count())
-}
-
-pub(super) fn check_version(groups: &Groups, wanted: Capability) -> ApiResult<()> {
-    if !groups.control().with_view(|view| wanted.is_enabled(view))?? {
-        return Err(ApiError::precondition(
-            "UPGRADE_UNDER_WAY",
-            "not all nodes run a release that supports this yet",
-        ));
-    }
-    Ok(())
 }
 
 pub(super) async fn caught_up(shared: &NodeContext) -> ApiResult<Arc<Groups>> {

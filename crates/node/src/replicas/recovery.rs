@@ -6,7 +6,6 @@ use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::backup::{Backups, SavedPart};
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::groups::{Groups, RemoteError};
-use eunoe_core::Capability;
 use eunoe_core::control::{
     self, Command, GroupPhase, GroupReplicas, LedgerCommand, NodeSet, RecoverySource, ReplicaCommand,
 };
@@ -14,7 +13,7 @@ use eunoe_raft::LogEnd;
 use eunoe_types::{ErrorCode, GroupId, NodeId, Retry};
 
 use super::balancer::nodes::{Absences, Candidates};
-use super::operator::{caught_up, check_version, in_progress, propose, table};
+use super::operator::{caught_up, in_progress, propose, table};
 
 /// How long a group may take to confirm its quorum. It allows for one election.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(5);
@@ -78,7 +77,6 @@ fn refusal(reason: &'static str, message: String) -> ApiError {
 pub async fn recover(shared: &NodeContext, backups: Option<&Backups>, request: &Request) -> ApiResult<Stage> {
     let groups = caught_up(shared).await?;
     let id = request.group;
-    check_version(&groups, Capability::GroupRecovery)?;
     let table = table(&groups)?;
     let nodes = table.group(id).ok_or_else(|| {
         ApiError::not_found("group", "no such data group; the control group needs a restore")

@@ -18,7 +18,7 @@ use eunoe_cluster::groups::{Groups, wait_changed};
 use eunoe_cluster::node_error::NodeError;
 use eunoe_cluster::signing::attester;
 use eunoe_core::control::{self, AttestPurged, Command, GroupPhase, PurgeStatusRow, ReplicaTable, Reply};
-use eunoe_core::{Capability, data};
+use eunoe_core::data;
 use eunoe_raft::{GroupHandle, RaftNode};
 use eunoe_types::Fault;
 use eunoe_types::sabotage::{self, Sabotage};
@@ -165,8 +165,7 @@ impl ForcedCompaction {
             let all = control::min_purge_status(view)?;
             // Data that only other nodes still hold is no reason to compact again.
             let age = control::oldest_unpurged_ms(view, own.clean, env::now())?;
-            let has_rounds = Capability::PurgeRounds.is_enabled(view)?;
-            let round = has_rounds.then_some(control::purge_round(view)?);
+            let round = control::purge_round(view)?;
             // From the same view as the round, because every move starts a new one.
             let table = control::replica_table(view)?;
             Ok::<_, Fault>((
@@ -189,7 +188,7 @@ impl ForcedCompaction {
                 self.clean = removed;
             }
         }
-        if self.owes_round && round.is_some() && !sabotage::is(Sabotage::MoveWithoutRound) {
+        if self.owes_round && !sabotage::is(Sabotage::MoveWithoutRound) {
             propose(shared, Command::StartPurgeRound(node)).await?;
             self.owes_round = false;
             return Ok(true);
@@ -210,7 +209,7 @@ impl ForcedCompaction {
             return Ok(false);
         }
         self.unpurged_since = None;
-        attest(shared, round.unwrap_or_default(), attestation).await?;
+        attest(shared, round, attestation).await?;
         Ok(true)
     }
 

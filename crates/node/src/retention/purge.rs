@@ -10,7 +10,6 @@ use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::failpoint::{self, Failpoint};
 use eunoe_cluster::groups::{DataGroup, Groups, wait_changed};
 use eunoe_cluster::node_error::NodeError;
-use eunoe_core::Capability;
 use eunoe_core::control::{self, GroupPhase};
 use eunoe_core::data::{self, Operation, Purge, SplitRow, SplitStage, SplitStep};
 use eunoe_raft::GroupHandle;
@@ -96,10 +95,7 @@ async fn step(shared: &Arc<NodeContext>, group: &GroupHandle, redacted: &mut u64
         }
         *redacted = number.max(*redacted);
     }
-    let purge = match control.with_view(|view| Capability::CompleteChanges.is_enabled(view))?? {
-        true => Operation::ListedPurge(Purge { first, keys }),
-        false => Operation::Purge(Purge { first, keys }),
-    };
+    let purge = Operation::ListedPurge(Purge { first, keys });
     if let Err(error) = data.propose_one(&purge).await {
         tracing::debug!(group = %group.id(), %error, "a purge step got no reply; retrying");
     }
@@ -112,7 +108,7 @@ async fn delete_rows(groups: &Groups, group: &GroupHandle, data: DataGroup<'_>) 
     let control = groups.control();
     let done = group.with_view(data::deleted)??;
     let left = group.with_view(data::purged)??.saturating_sub(done);
-    if left == 0 || !control.with_view(|view| Capability::RowDeletion.is_enabled(view))?? {
+    if left == 0 {
         return Ok(false);
     }
     let count = usize::try_from(left).map_or(STEP_KEYS, |left| left.min(STEP_KEYS));

@@ -128,13 +128,9 @@ impl Barrier {
 impl GroupHandle {
     /// Returns the read position for `follower`, which held `vote` after its reads started. The vote is
     /// equivalent to a heartbeat ack, so no round is needed if the leader and this follower form a majority.
-    pub(crate) async fn position_for(
-        &self,
-        follower: NodeId,
-        vote: Option<Vote>,
-    ) -> Result<LogId, RoundError> {
+    pub(crate) async fn position_for(&self, follower: NodeId, vote: Vote) -> Result<LogId, RoundError> {
         let candidate = ReadIndexCandidate::of(&self.inner.raft).await?;
-        let position = match vote == Some(candidate.vote) && candidate.is_confirmed_by(&[follower]) {
+        let position = match vote == candidate.vote && candidate.is_confirmed_by(&[follower]) {
             true => candidate.committed,
             false => self.inner.barrier.position(true).await?,
         };

@@ -163,11 +163,6 @@ impl RaftNode {
         Ok(handle)
     }
 
-    /// Lets all groups share one stream to each peer from now on. Call it once every node can serve that.
-    pub fn use_links(&self) {
-        self.inner.links.enable();
-    }
-
     /// Returns the node's counters, which do not keep its groups or its log alive.
     pub fn counts(&self) -> Counts {
         Counts {

@@ -174,16 +174,12 @@ impl RaftNode {
                 let vote = decode_stored_vote(&body)?;
                 Ok(encode_log_id(&handle.inner.senders.confirm(vote).await?))
             }
-            CallKind::ReadPosition => {
-                // Earlier releases send no vote.
-                let vote = (!body.is_empty()).then(|| decode_stored_vote(&body));
-                match handle.position_for(from, vote.transpose()?).await {
-                    Ok(id) => Ok(encode_log_id(&id)),
-                    Err(RoundError::NoLeader) => Err(ReadError::Timeout.into()),
-                    Err(RoundError::Overloaded) => Err(ReadError::Overloaded.into()),
-                    Err(RoundError::Stopped) => Err(ServeError::Stopped),
-                }
-            }
+            CallKind::ReadPosition => match handle.position_for(from, decode_stored_vote(&body)?).await {
+                Ok(id) => Ok(encode_log_id(&id)),
+                Err(RoundError::NoLeader) => Err(ReadError::Timeout.into()),
+                Err(RoundError::Overloaded) => Err(ReadError::Overloaded.into()),
+                Err(RoundError::Stopped) => Err(ServeError::Stopped),
+            },
         }
     }
 

@@ -4,7 +4,7 @@ use openraft::raft::{AppendError, TransferLeaderRequest, VoteRequest};
 use openraft::vote::RaftLeaderId as _;
 
 use super::*;
-use crate::codec::{RequestPart, decode_responses, encode_requests};
+use crate::codec::{RequestPart, decode_responses, encode_requests, encode_stored_vote};
 use crate::codec::{
     SnapshotHeader, decode_append_result, decode_vote_response, encode_append, encode_header,
     encode_transfer, encode_vote_request,
@@ -115,7 +115,11 @@ async fn each_request_of_a_frame_is_checked_by_itself() {
         (GROUP, Some(CallKind::Heartbeat), forged.clone()),
         (GroupId(2), None, forged.clone()),
         (ALL_GROUPS, None, encode_requests(&[])),
-        (GROUP, Some(CallKind::ReadPosition), Bytes::new()),
+        (
+            GROUP,
+            Some(CallKind::ReadPosition),
+            encode_stored_vote(&Vote::new_committed(TERM, 3)),
+        ),
     ];
     let parts = (0..).zip(requests).map(|(id, (group, call, body))| RequestPart {
         id,

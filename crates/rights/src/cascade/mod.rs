@@ -82,7 +82,7 @@ pub async fn remove_unkeyed(groups: &Groups, group: DataGroup<'_>, person: Kid) 
         };
         match place(groups, person, &id, &row).await? {
             None => {}
-            // The erasure missed it, during an upgrade or without a majority of this group.
+            // The erasure missed it, in an earlier release or without a majority of this group.
             Some(Place::First) => {
                 let _unless_held = Clearance::new(keeping)
                     .erase(Cause::Remainder, id.kid(), false)
@@ -285,10 +285,7 @@ impl ErasureCascade {
             redacted_messages: survey.unkeyed_messages,
             is_of_purpose: false,
         };
-        // During an upgrade, the visitor's own messages still become unreadable on upgraded nodes.
-        if (adoptions.is_empty() && note.redacted_messages == 0)
-            || !self.context.records().are_supported().await?
-        {
+        if adoptions.is_empty() && note.redacted_messages == 0 {
             return Ok(());
         }
         for adoptions in adoptions.chunks(limits::PIN_KEYS_MAX) {

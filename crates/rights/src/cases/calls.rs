@@ -6,7 +6,6 @@ use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_chat::wire::{self, bounded, page_size, stored_time, timestamp, unknown_value_except};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::rights::{
     Case, CaseKind, CaseStep, CaseStepKind, ExtendCaseRequest, ExtendCaseResponse, ListCasesRequest,
@@ -51,8 +50,7 @@ impl CaseService {
     ) -> ApiResult<OpenCaseResponse> {
         check_kind_and_note(&request)?;
         if !request.file_number.is_empty() {
-            self.check_file_number(&request.file_number, &request.subject)
-                .await?;
+            Self::check_file_number(&request.file_number, &request.subject)?;
         }
         if let Some(received) = request.receive_time
             && wire::time("receive_time", received)?.0 > stored_time(self.context.now()).0 + CLOCK_SKEW_MS
@@ -65,9 +63,6 @@ impl CaseService {
                 "time_zone",
                 "must be an IANA name, such as Europe/Berlin",
             ));
-        }
-        if !request.time_zone.is_empty() {
-            self.context.records().require(Capability::CaseDetails).await?;
         }
         // A person about whom nothing is stored is owed an answer too.
         self.context.tenant(tenant).await?;
@@ -208,7 +203,7 @@ impl CaseService {
     }
 
     /// Fails unless a file number can be stored for the person with this reference.
-    async fn check_file_number(&self, number: &str, reference: &str) -> ApiResult<()> {
+    fn check_file_number(number: &str, reference: &str) -> ApiResult<()> {
         bounded("file_number", number.trim(), 0, FILE_NUMBER_BYTES_MAX)?;
         if number.trim().contains(char::is_control) {
             return Err(ApiError::invalid(
@@ -222,7 +217,7 @@ impl CaseService {
             let rule = "outlasts an erasure, so it must contain neither an e-mail address nor the person's reference";
             return Err(ApiError::invalid("file_number", rule));
         }
-        self.context.records().require(Capability::FileNumbers).await
+        Ok(())
     }
 
     /// Sets, replaces or removes a case's file number.
@@ -234,8 +229,7 @@ impl CaseService {
         retry_conflicts(|| async {
             let tenant = self.context.start_call(tenant).await?;
             let mut stored = self.named_case(tenant, &request.case_id)?;
-            self.check_file_number(&request.file_number, &stored.case.subject)
-                .await?;
+            Self::check_file_number(&request.file_number, &stored.case.subject)?;
             request
                 .file_number
                 .trim()

@@ -8,7 +8,6 @@ use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::wire::{id16, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
 use eunoe_proto::record::{CaseSteps, StoredStep};
 use eunoe_proto::rights::{
     CaseStep, CaseStepKind, ConfirmIdentityRequest, ConfirmIdentityResponse, GetCaseRequest, GetCaseResponse,
@@ -108,7 +107,6 @@ impl CaseService {
             return Err(unknown_value("method", IdentityMethod::as_str_name));
         }
         let tenant = self.context.start_call(tenant_id).await?;
-        self.context.records().require(Capability::CaseDetails).await?;
         if self
             .named_case(tenant, &request.case_id)?
             .case
@@ -259,7 +257,7 @@ impl CaseService {
         step: CaseStep,
     ) -> ApiResult<()> {
         let records = self.context.records();
-        if cases.is_empty() || !records.supports(Capability::CaseDetails).await? {
+        if cases.is_empty() {
             return Ok(());
         }
         let role = by.map_or("", |(_, caller)| caller.role.name()).to_owned();

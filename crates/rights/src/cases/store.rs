@@ -6,7 +6,6 @@ use eunoe_chat::records::unchanged;
 use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_chat::wire::{id16, stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_proto::record::CaseFacts;
 use eunoe_proto::rights::Case;
@@ -177,7 +176,7 @@ impl CaseService {
         stored: &mut StoredCase,
     ) -> ApiResult<Vec<RecordWrite>> {
         let records = self.context.records();
-        if stored.case.reviewer.is_empty() || !records.supports(Capability::CaseDetails).await? {
+        if stored.case.reviewer.is_empty() {
             return self.case_writes(stored);
         }
         let text = Case {

@@ -4,8 +4,8 @@ use eunoe_chat::call::requester::RequesterIdentity;
 use eunoe_chat::messaging::tokens::{decode_number, encode_number};
 use eunoe_chat::wire::{bounded, optional_time, timestamp, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::StateView;
 use eunoe_core::control::{self, Brake, BrakeCommand, Command, ErasureRow, Releases, Reply};
-use eunoe_core::{Capability, StateView};
 use eunoe_proto::erasure::{
     BrakeDecision, DecideBrakedErasuresRequest, DecideBrakedErasuresResponse, ErasureBrake,
     GetErasureBrakeResponse,
@@ -119,7 +119,6 @@ impl ErasureService {
             ));
         }
         self.context.keys.barrier().await?;
-        self.context.records().require(Capability::ErasureBrake).await?;
         let tenant = match tenant {
             Some(tenant) => Some(self.context.known_tenant(tenant).await?.key().kid()),
             None => None,

@@ -7,7 +7,6 @@ use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{
     self, CancelErasure, Command, ErasureRow, ErasureState, Rejection, Reply, RequestErasure,
 };
-use eunoe_core::{Capability, StateView};
 use eunoe_crypto::KeyKind;
 use eunoe_types::{ErasureId, ErrorCode, Fault, Kid, Role, TenantId, TimeMs};
 
@@ -24,12 +23,6 @@ pub struct ErasureCanceller {
     pub caller: Caller,
     /// The caller's identity.
     pub person: RequesterIdentity,
-}
-
-/// Returns the newest tenant if a command may include it. Version 1 replicas cannot decode such commands.
-fn newest_tenant_if_supported(view: &dyn StateView) -> Result<Option<u64>, Fault> {
-    let is_supported = Capability::NewestTenant.is_enabled(view)?;
-    is_supported.then(|| control::newest_tenant(view)).transpose()
 }
 
 impl ErasureService {
@@ -180,7 +173,7 @@ impl ErasureService {
             .context
             .groups
             .control()
-            .with_view(newest_tenant_if_supported)??;
+            .with_view(control::newest_tenant)??;
         // Resolve the name after reading the newest tenant: the command is rejected if a tenant is created
         // later.
         let keys = self.context.known_tenant(tenant).await?;
@@ -210,7 +203,7 @@ impl ErasureService {
         }
         let command = Command::CancelErasure(CancelErasure {
             id: *id,
-            newest_tenant,
+            newest_tenant: Some(newest_tenant),
             time: self.context.groups.clock().date_or_own(),
         });
         // Release the keys first: waiting for a quorum may take a long time.

@@ -6,7 +6,6 @@ use eunoe_chat::moving::departure::id_bytes;
 use eunoe_chat::records::{retry_conflicts, unchanged};
 use eunoe_chat::wire::timestamp;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
 use eunoe_core::control::{self, Stage};
 use eunoe_core::record::{Collection, RecordName, RecordWrite};
 use eunoe_proto::record::{Job, Move};
@@ -47,7 +46,6 @@ impl MoveService {
     async fn try_start(&self, tenant: &TenantId, are_writers_stopped: bool) -> ApiResult<Move> {
         let tenant = self.context.start_call_despite_move(tenant).await?;
         let records = self.context.records();
-        records.require(Capability::TenantMoves).await?;
         let stored = self.state(tenant)?;
         let mut state = match &stored {
             Some(stored) if stored.value.is_target => return Err(Refusal::Moving.into()),

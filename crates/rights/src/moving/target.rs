@@ -5,7 +5,6 @@ use eunoe_chat::moving::arrival::fixed;
 use eunoe_chat::moving::departure::id_bytes;
 use eunoe_chat::records::{Opened, retry_conflicts, unchanged};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
 use eunoe_core::control;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_crypto::{InheritedNames, KidMask, SecretKey};
@@ -92,7 +91,6 @@ impl MoveService {
         let context = &self.context;
         context.quota.take(name, 1)?;
         context.keys.barrier().await?;
-        context.records().require(Capability::TenantMoves).await?;
         if let Some(arriving) = &header.tenant {
             context.keys.create_arriving_tenant(name, arriving).await?;
             retry_conflicts(|| self.begin_if_new(name, header, arriving)).await?;

@@ -8,7 +8,6 @@ use eunoe_chat::gate::permit::{self, Rules};
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::storage::naming::ConversationName;
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::Capability;
 use eunoe_core::data::{MessageAt, MessageRef, Viewer};
 use eunoe_core::record::{Expected, RecordWrite};
 use eunoe_proto::accountability::NotificationKind as Kind;
@@ -164,11 +163,6 @@ impl Notifier {
         details: &OutboxItem,
     ) -> ApiResult<Vec<RecordWrite>> {
         let time = self.context.groups.clock().date_or_own();
-        let outlasts_fence = self
-            .context
-            .groups
-            .control()
-            .with_view(|view| Capability::WaitingErasures.is_enabled(view))??;
         let write = |((recipient, kind), purposes): ((&str, Kind), Vec<String>)| {
             let item = OutboxItem {
                 kind: kind.into(),
@@ -179,7 +173,7 @@ impl Notifier {
             };
             let name = Outbox::new(tenant, recipient).event(time, &random_id()?);
             // What stops or resumes processing must be delivered, in its order, while the person's erasure waits.
-            let needs_key = !outlasts_fence || matches!(kind, Kind::Link | Kind::Rectification);
+            let needs_key = matches!(kind, Kind::Link | Kind::Rectification);
             let keys = Vec::from_iter(people.first().copied().filter(|_| needs_key));
             self.context.records().put(name, &keys, Expected::Any, &item)
         };

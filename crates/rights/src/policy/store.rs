@@ -5,8 +5,8 @@ use eunoe_chat::records::{retry_conflicts, unchanged};
 use eunoe_chat::wire::{bounded, stored_time, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::clock::TOLERANCE_MS;
+use eunoe_core::control;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
-use eunoe_core::{Capability, control};
 use eunoe_proto::policy::{
     Expiry, ListTenantsResponse, Notice, ProcessingPolicy, Purpose, PutProcessingPolicyRequest,
     PutProcessingPolicyResponse, PutReferenceRuleRequest, PutReferenceRuleResponse, Recipient, ReferenceRule,
@@ -117,19 +117,6 @@ impl PolicyService {
         )?;
         reason.clone_into(&mut policy.keep_consents_reason);
         policy.expiry.take_if(|expiry| *expiry == Expiry::default());
-        if !reason.is_empty()
-            || policy.expiry.is_some()
-            || policy.tokens.is_some()
-            || policy
-                .purposes
-                .iter()
-                .any(|purpose| purpose.masking || !purpose.identifying.is_empty())
-        {
-            self.context.records().require(Capability::PolicyOptions).await?;
-        }
-        if policy.tokens.as_ref().is_some_and(|tokens| tokens.own_changes) {
-            self.context.records().require(Capability::OwnChanges).await?;
-        }
         policy
             .recipients
             .iter_mut()
@@ -166,9 +153,7 @@ impl PolicyService {
             former::remember(&mut settings, old, log_size)?;
         }
         if new.keep_consents_reason.is_empty() {
-            if self.context.records().supports(Capability::PolicyOptions).await? {
-                floors::raise(&mut settings, &before);
-            }
+            floors::raise(&mut settings, &before);
         } else if settings == before {
             floors::undo(&mut settings);
         }

@@ -8,8 +8,8 @@ use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_chat::storage::scan::Conversations;
 use eunoe_chat::wire::{stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::data;
 use eunoe_core::record::{Collection, RecordName};
-use eunoe_core::{Capability, data};
 use eunoe_proto::rights::{Case, DescribeSubjectRequest, DescribeSubjectResponse, StoredData};
 use eunoe_types::{Kid, Role, TenantId, TimeMs, limits};
 
@@ -36,10 +36,6 @@ impl RequestService {
     ) -> ApiResult<DescribeSubjectResponse> {
         let subject = self.gate.known_subject(tenant_id, &request.subject).await?;
         let tenant = subject.tenant;
-        self.context
-            .records()
-            .require(Capability::SubjectRequests)
-            .await?;
         let own = self
             .gate
             .keys(&subject, Reach::Owned)?

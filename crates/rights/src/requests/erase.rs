@@ -3,7 +3,6 @@
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
 use eunoe_proto::rights::{CaseStep, CaseStepKind};
 use eunoe_types::{ErasureId, TenantId};
 
@@ -28,10 +27,6 @@ impl RequestService {
             ));
         };
         let subject = self.gate.subject(tenant, "subject", reference).await?;
-        self.context
-            .records()
-            .require(Capability::SubjectRequests)
-            .await?;
         let own = self
             .gate
             .keys(&subject, Reach::Owned)?

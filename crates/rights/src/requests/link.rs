@@ -13,7 +13,6 @@ use eunoe_chat::call::keyed::keyed;
 use eunoe_chat::wire::{id16, stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::env::SystemEntropy;
-use eunoe_core::Capability;
 use eunoe_crypto::{ContentKey, KeyRefs, RecordAad, SecretBytes, open, seal};
 use eunoe_proto::rights::{CaseOutcome, CaseStepKind, CreatePrivacyLinkRequest, CreatePrivacyLinkResponse};
 use eunoe_types::{Decoder, ErrorCode, Kid, Retry, Role, TenantId, TimeMs};
@@ -87,20 +86,14 @@ impl RequestService {
             ));
         }
         let subject = self.gate.known_subject(tenant_id, &request.subject).await?;
-        self.context
-            .records()
-            .require(Capability::SubjectRequests)
-            .await?;
         let mut content = subject.reference.clone().into_bytes();
         if !request.case_id.is_empty() {
             self.cases.require_identity(&subject, &request.case_id)?;
             self.cases
                 .note_step(tenant_id, &request.case_id, caller, CaseStepKind::LinkCreated)
                 .await?;
-            if self.context.records().supports(Capability::PersonDetails).await? {
-                content.push(CASE_FOLLOWS);
-                content.extend(id16("case_id", &request.case_id)?);
-            }
+            content.push(CASE_FOLLOWS);
+            content.extend(id16("case_id", &request.case_id)?);
         }
         let tenant = self.context.known_tenant(tenant_id).await?;
         let kid = subject.kid()?;

@@ -13,7 +13,6 @@ use eunoe_chat::page_token::{data_lists, decode_cursor, encode_cursor, list_of};
 use eunoe_chat::storage::reach::{self, Reach};
 use eunoe_chat::wire::required;
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::Capability;
 use eunoe_core::control::{self, Stage};
 use eunoe_core::data::RecordOf;
 use eunoe_core::record::{Collection, RecordName, StoredRecord};
@@ -56,10 +55,6 @@ impl RequestService {
     ) -> ApiResult<FindSubjectsResponse> {
         required("query", &request.query, QUERY_BYTES_MAX)?;
         let tenant = self.context.start_call(tenant_id).await?;
-        self.context
-            .records()
-            .require(Capability::SubjectRequests)
-            .await?;
         let visit = self.ledger.visit(tenant_id, caller, Object::Lookup, "").await?;
         let query = request.query.clone();
         let token = &request.page_token;

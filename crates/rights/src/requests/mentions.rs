@@ -10,7 +10,6 @@ use eunoe_chat::storage::scan::served_person;
 use eunoe_chat::wire::{stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::DataGroup;
-use eunoe_core::Capability;
 use eunoe_core::data::{
     self, ChangesAfter, IndexStatus, MessagesFrom, ParticipantKind, Profile, ReadLimit, Start, Viewer,
 };
@@ -132,11 +131,8 @@ impl RequestService {
         Ok(String::new())
     }
 
-    /// Returns the first position in a group. For earlier releases, every conversation counts as changed.
+    /// Returns the first position in a group.
     async fn start_in(&self, group: DataGroup<'_>) -> ApiResult<Position> {
-        if !self.context.records().supports(Capability::SearchIndex).await? {
-            return Ok(Position::default());
-        }
         Ok(Position {
             change: group.ask(IndexStatus).await?.map_or(0, |it| it.changes),
             before: Some((TimeMs(u64::MAX), ConversationId([u8::MAX; 16]))),

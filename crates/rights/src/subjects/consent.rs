@@ -12,7 +12,6 @@ use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_chat::wire::{bounded, page_size, stored_time, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::record::ChangeKind;
 use eunoe_proto::rights::{
@@ -233,14 +232,6 @@ impl RightsService {
         caller: &Caller,
         decision: &PurposeDecision,
     ) -> ApiResult<()> {
-        if !self
-            .context
-            .records()
-            .supports(Capability::WaitingErasures)
-            .await?
-        {
-            return Ok(());
-        }
         let step = CaseStep {
             kind: CaseStepKind::ConsentWithdrawn.into(),
             time: decision.time,

@@ -8,7 +8,6 @@ use eunoe_chat::storage::reach::Waiting;
 use eunoe_chat::storage::scan::Participations;
 use eunoe_chat::wire::timestamp;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, Rejection, Reply, RequestErasure};
 use eunoe_core::data::HeadOf;
 use eunoe_core::record::{Collection, RecordName};
@@ -95,11 +94,9 @@ impl RightsService {
     }
 
     async fn try_defer(&self, order: &Order<'_>, removes: bool) -> ApiResult<Option<Family>> {
-        let records = self.context.records();
         let tenant = order.request.tenant;
         let target = order.request.target;
-        let is_own = order.is_by_person() && records.supports(Capability::DeferralDetails).await?;
-        let may_join = records.supports(Capability::WaitingErasures).await?;
+        let is_own = order.is_by_person();
         self.context.keys.barrier().await?;
         let people = covered(&self.context.groups, &order.request)?.without_waiting(Waiting::BeingErased);
         let earlier = pending_job(&self.context, tenant, target)?;
@@ -121,7 +118,7 @@ impl RightsService {
                 if kid == target {
                     job.erasure = erasure.clone().into();
                     job.requested_by_person |= is_own;
-                    job.is_joined = order.is_joined && may_join;
+                    job.is_joined = order.is_joined;
                     job.covers_newer_key = false;
                     // A conversation's erasure restricts nothing.
                     job.lifted_ms = if people.is_empty() { now.0 } else { 0 };
@@ -291,9 +288,6 @@ impl RightsService {
     async fn may_lift(&self, tenant: Kid, people: &[Kid]) -> ApiResult<bool> {
         let groups = &self.context.groups;
         let records = self.context.records();
-        if !records.supports(Capability::DeferralDetails).await? {
-            return Ok(false);
-        }
         for kid in people {
             // A removal that is still to run would take the person's new conversations too.
             let is_removing = records

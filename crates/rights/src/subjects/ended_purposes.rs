@@ -10,7 +10,6 @@ use eunoe_chat::storage::redaction::redact_due;
 use eunoe_chat::storage::scan::{self, Conversations, SealedMessage};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::groups::Groups;
-use eunoe_core::Capability;
 use eunoe_core::control::KeyState;
 use eunoe_core::data::{ConversationRow, ParticipantKind, ParticipantsOf, Profile};
 use eunoe_core::record::{Collection, Expected, RecordName};
@@ -105,8 +104,7 @@ impl RightsService {
                 .retain(|key| fenced.iter().all(|kid| key[..] != kid.0));
         }
         let records = self.context.records();
-        let may_mark = records.supports(Capability::PurposeErasures).await?;
-        for (id, kid) in erasures.iter().filter(|_| may_mark) {
+        for (id, kid) in erasures {
             // The person's erasure may have fenced the key first.
             if self
                 .context

@@ -4,7 +4,6 @@ use eunoe_chat::messaging::Caller;
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
 use eunoe_core::control::{
     self, BrakeCommand, CancelErasure, Command, ErasureRow, ErasureState, Rejection, Reply, RequestErasure,
 };
@@ -198,13 +197,7 @@ impl RightsService {
     /// Joins the erasures of a person's visitors and earlier keys that would end after the person's own.
     pub(crate) async fn hasten_parts(&self, id: ErasureId, request: &RequestErasure) -> ApiResult<()> {
         self.context.keys.barrier().await?;
-        let (Some(whole), true) = (
-            self.context.erasure_row(&id)?,
-            self.context
-                .records()
-                .supports(Capability::WaitingErasures)
-                .await?,
-        ) else {
+        let Some(whole) = self.context.erasure_row(&id)? else {
             return Ok(());
         };
         let hold_s = whole.hold_left_s(request.time);

@@ -7,7 +7,6 @@ use eunoe_chat::records::{self, unchanged};
 use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_chat::wire::stored_time;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
 use eunoe_core::control::{self, RightsAction, WriteRecords};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite, Written};
 use eunoe_proto::record::{Job, PurposeStatus, Status};
@@ -108,13 +107,13 @@ impl Member {
     }
 
     /// Returns the status to store. It has the reference only while another key of that name would be bound by it.
-    fn to_store(&self, has_details: bool) -> Status {
+    fn to_store(&self) -> Status {
         let mut status = self.status.clone();
         let binds = permit::withholds_any(&status)
             || !status.person.is_empty()
             || !status.visitors.is_empty()
             || !status.review_case_id.is_empty();
-        status.reference = if has_details && binds {
+        status.reference = if binds {
             self.reference.clone()
         } else {
             String::new()
@@ -372,7 +371,7 @@ impl RightsService {
     /// recipients. They bind every node when this returns, even if nothing has changed: an earlier attempt may
     /// have stored them without waiting.
     pub(super) async fn commit(&self, family: &Family, urgent: bool) -> ApiResult<()> {
-        let batch = self.status_batch(family, urgent).await?;
+        let batch = self.status_batch(family, urgent)?;
         let is_binding = batch.is_binding;
         if !batch.writes.is_empty() || !batch.adoptions.is_empty() {
             records::propose(&self.context.groups, family.tenant, RightsAction::Write(batch)).await?;
@@ -387,10 +386,9 @@ impl RightsService {
     }
 
     /// Returns what [`commit`](Self::commit) writes.
-    pub(super) async fn status_batch(&self, family: &Family, urgent: bool) -> ApiResult<WriteRecords> {
+    pub(super) fn status_batch(&self, family: &Family, urgent: bool) -> ApiResult<WriteRecords> {
         let tenant = family.tenant;
         let mut batch = family.batch.clone();
-        let has_details = self.context.records().supports(Capability::PersonDetails).await?;
         for member in family
             .members
             .iter()
@@ -401,7 +399,7 @@ impl RightsService {
                 name,
                 &[tenant],
                 member.expected,
-                &member.to_store(has_details),
+                &member.to_store(),
             )?);
             if member.needs_cleanup() {
                 batch

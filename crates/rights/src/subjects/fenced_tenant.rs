@@ -3,7 +3,6 @@
 
 use eunoe_chat::records::{retry_conflicts, unchanged};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
 use eunoe_core::control::{Command, KeyState, RequestErasure};
 use eunoe_proto::rights::Cleanup;
 use eunoe_types::{ErasureId, Kid, TenantId};
@@ -20,14 +19,6 @@ impl RightsService {
         let (Some(id), Some((tenant, _))) = (self.covering_tenant_erasure(order)?, order.by) else {
             return Ok(None);
         };
-        if !self
-            .context
-            .records()
-            .supports(Capability::JobsUnderFence)
-            .await?
-        {
-            return Ok(Some(id));
-        }
         match retry_conflicts(|| self.try_defer_under_fence(tenant, order)).await {
             // The tenant's erasure has become final.
             Err(error) if error.reason == ApiError::erased().reason => return Ok(Some(id)),

@@ -11,7 +11,6 @@ use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::wire::{self, bounded, stored_time};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
 use eunoe_proto::rights::{
     ImportConsentsRequest, ImportConsentsResponse, ImportOutcome, ImportedDecision, PurposeDecision,
     PurposeState,
@@ -184,10 +183,6 @@ impl RightsService {
             return Err(ApiError::invalid("file_id", "must have 32 bytes"));
         }
         let tenant = self.context.start_call(tenant_id).await?;
-        self.context
-            .records()
-            .require(Capability::ImportedConsents)
-            .await?;
         let mut people = BTreeMap::<&str, Vec<_>>::new();
         for (position, given) in request.decisions.iter().enumerate() {
             let decision = self.imported_decision(tenant, given);

@@ -9,9 +9,9 @@ use eunoe_chat::storage::journal::Journal;
 use eunoe_chat::storage::reach::{self, Reach, Waiting};
 use eunoe_chat::wire::stored_time;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::StateView;
 use eunoe_core::control::{self, ErasureRow, ErasureState};
 use eunoe_core::record::{Collection, RecordName};
-use eunoe_core::{Capability, StateView};
 use eunoe_crypto::KeyKind;
 use eunoe_proto::record::{Job, Reinstatement, Settings, Status};
 use eunoe_proto::rights::{PurposeDecision, PurposeState};
@@ -110,14 +110,7 @@ impl RightsService {
         let may_miss_changes = [KeyKind::Subject.tag(), KeyKind::Conv.tag()].contains(&erasure.kind)
             && erasure.state == ErasureState::Fenced
             && groups.is_in_use(erasure.tenant)?;
-        // Without records, only a conversation's reference can need any work.
-        let can_have_work = || {
-            let may_mark = groups
-                .control()
-                .with_view(|view| Capability::FormerReferences.is_enabled(view))??;
-            ApiResult::Ok(may_mark || self.gate.rules(erasure.tenant)?.is_active)
-        };
-        if !may_miss_changes || !can_have_work()? {
+        if !may_miss_changes {
             return Ok(vec![erasure.target]);
         }
         let fence_leaf = groups
@@ -154,7 +147,6 @@ impl RightsService {
     ) -> ApiResult<()> {
         let records = self.context.records();
         let groups = &self.context.groups;
-        let may_withhold = records.supports(Capability::WaitingErasures).await?;
         retry_conflicts(|| async {
             self.context.keys.barrier().await?;
             let mut withholds = false;
@@ -181,7 +173,7 @@ impl RightsService {
             let own = Reach::Owned.of(groups, &[kid])?.all();
             let mut after = Reach::Named.of(groups, &before)?.all();
             after.retain(|it| !own.contains(it));
-            after.extend(own.into_iter().filter(|_| withholds && may_withhold));
+            after.extend(own.into_iter().filter(|_| withholds));
             if after != before {
                 settings.reinstating = after.iter().map(|it| it.0.to_vec().into()).collect();
                 settings.reinstating_changes += 1;

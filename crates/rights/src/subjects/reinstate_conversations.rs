@@ -9,7 +9,6 @@ use eunoe_chat::storage::held::keys_of;
 use eunoe_chat::storage::reach::{Reach, Standing};
 use eunoe_chat::storage::scan::Conversations;
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::Capability;
 use eunoe_core::data::{ConversationOf, ConversationRow};
 use eunoe_core::record::{Collection, Expected, RecordName};
 use eunoe_proto::record::{FormerReference, Status};
@@ -73,7 +72,7 @@ impl RightsService {
             .keys
             .known_conversation(&keys, &by_external_ref(&reference))?;
         drop(keys);
-        if owner.is_none_or(|owner| owner == id) || !records.supports(Capability::FormerReferences).await? {
+        if owner.is_none_or(|owner| owner == id) {
             return Ok(());
         }
         let name = RecordName::new(Collection::FormerReference, id.kid(), []);

@@ -5,7 +5,6 @@ use eunoe_chat::call::keyed::lasting;
 use eunoe_chat::gate::permit;
 use eunoe_chat::messaging::NewConversation;
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::Capability;
 use eunoe_proto::rights::{PurposeDecision, RecordConsentRequest};
 use eunoe_types::TenantId;
 use eunoe_types::sabotage::{self, Sabotage};
@@ -20,13 +19,18 @@ pub(super) const IF_UNDECIDED: u64 = 0;
 /// What shows that a call with a consent is repeated.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Repeat {
-    /// What a status remembers of the call. `None` if it has no id, and until every node keeps these.
+    /// What a status remembers of the call. `None` if it has no id.
     id: Option<u64>,
     /// Whether it is repeated whatever the status remembers.
     is_certain: bool,
 }
 
 impl Repeat {
+    const IF_UNDECIDED: Self = Self {
+        id: Some(IF_UNDECIDED),
+        is_certain: true,
+    };
+
     /// Returns the person's decision, if they have one and the call is repeated. Without a decision, the first
     /// attempt has failed.
     pub(super) fn decision_in_force(self, family: &Family, purpose: &str) -> Option<PurposeDecision> {
@@ -67,13 +71,15 @@ impl RightsService {
         has_unused_name: bool,
     ) -> ApiResult<Repeat> {
         if if_undecided {
-            return self.repeat(Some(IF_UNDECIDED), true).await;
+            return Ok(Repeat::IF_UNDECIDED);
         }
         let tenant = self.context.known_tenant(tenant).await?;
         let name = new.name();
         let is_stored = !has_unused_name && self.context.keys.known_conversation(&tenant, &name)?.is_some();
-        self.repeat(id_of(&lasting(&tenant, "start", &[&name])), is_stored)
-            .await
+        Ok(Repeat {
+            id: id_of(&lasting(&tenant, "start", &[&name])),
+            is_certain: is_stored,
+        })
     }
 
     pub(super) async fn repeat_of_consent(
@@ -82,21 +88,16 @@ impl RightsService {
         request: &RecordConsentRequest,
     ) -> ApiResult<Repeat> {
         if request.if_undecided {
-            return self.repeat(Some(IF_UNDECIDED), true).await;
+            return Ok(Repeat::IF_UNDECIDED);
         }
         if request.request_id.is_empty() {
             return Ok(Repeat::default());
         }
         let tenant = self.context.known_tenant(tenant).await?;
         let hash = lasting(&tenant, "consent", &[request.request_id.as_bytes()]);
-        self.repeat(id_of(&hash), false).await
-    }
-
-    async fn repeat(&self, id: Option<u64>, is_certain: bool) -> ApiResult<Repeat> {
-        let has_details = self.context.records().supports(Capability::PersonDetails).await?;
         Ok(Repeat {
-            id: id.filter(|_| has_details),
-            is_certain,
+            id: id_of(&hash),
+            is_certain: false,
         })
     }
 }

@@ -304,7 +304,7 @@ impl RightsService {
         if !family.is_changed() || groups.common_remote_leader(conversation).is_none() {
             return Ok(None);
         }
-        let action = RightsAction::Write(self.status_batch(family, false).await?);
+        let action = RightsAction::Write(self.status_batch(family, false)?);
         records::encode_command(groups, family.tenant, action).map(Some)
     }
 

@@ -8,8 +8,8 @@ use eunoe_chat::records::{retry_conflicts, unchanged};
 use eunoe_chat::storage::reach::{self, Reach};
 use eunoe_chat::wire::{id16, stored_time};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::control;
 use eunoe_core::record::RecordWrite;
-use eunoe_core::{Capability, control};
 use eunoe_proto::policy::Purpose;
 use eunoe_proto::record::{Job, PurposeStatus, Reinstatement, Status};
 use eunoe_proto::rights::{Case, CaseKind, CaseOutcome, PurposeDecision, PurposeState, Restriction};
@@ -110,19 +110,7 @@ impl RightsService {
         let named = self.gate.subject(tenant, "subject", reference).await?;
         let mut acting = named.current_key().map(|_| named.clone());
         let mut queues = Vec::new();
-        let may_queue = self
-            .context
-            .records()
-            .supports(Capability::WaitingErasures)
-            .await?;
-        for kid in self
-            .gate
-            .keys(&named, Reach::Named)?
-            .waiting()
-            .iter()
-            .copied()
-            .filter(|_| may_queue)
-        {
+        for &kid in self.gate.keys(&named, Reach::Named)?.waiting() {
             let owner = reach::owner(groups, kid)?;
             match &acting {
                 _ if !groups.is_in_use(owner)? => queues.push(owner),

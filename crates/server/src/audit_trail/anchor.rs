@@ -8,7 +8,6 @@ use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
 use eunoe_cluster::env::SystemEntropy;
 use eunoe_cluster::groups::Groups;
 use eunoe_cluster::node_error::NodeError;
-use eunoe_core::Capability;
 use eunoe_core::control::{self, AuditCommand, Command, Reply};
 use eunoe_crypto::Entropy as _;
 use eunoe_proto::record::AuditBatch;
@@ -101,8 +100,7 @@ impl Trail {
         let _turn = self.turn.lock().await;
         let control = groups.control();
         let node = control.node_id();
-        let mut is_due = self.spool.has_waiting()
-            && control.with_view(|view| Capability::AuditEvents.is_enabled(view))??;
+        let mut is_due = self.spool.has_waiting();
         while is_due {
             control.read_barrier(BARRIER_TIMEOUT).await?;
             let mut salt = [0; 16];
@@ -119,10 +117,9 @@ impl Trail {
                 second_version: false,
             };
             let previous = control.with_view(|view| control::audit_head(view, node))??.digest;
-            // An earlier attempt may have stored the first version, before the cluster was upgraded.
+            // An earlier release may have stored this batch in the first version, and stopped before it noted that.
             if previous != json::digest(&batch) {
-                batch.second_version =
-                    control.with_view(|view| Capability::DetailedEvents.is_enabled(view))??;
+                batch.second_version = true;
                 let command = AuditCommand::Append {
                     node,
                     previous,

@@ -5,9 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_cluster::config::{AuditConfig, Config, Oidc};
-use eunoe_cluster::groups::wait_changed;
 use eunoe_cluster::node_error::NodeError;
-use eunoe_core::Capability;
 use eunoe_proto::record::audit_spool_entry::Change;
 use eunoe_proto::record::{AuditEvent, AuditOutcome, AuditValue, RecordedTrust};
 use eunoe_types::{Grant, TenantId, TimeMs};
@@ -211,38 +209,14 @@ fn reason(last: Option<&RecordedTrust>, sha256: &[u8], now: TimeMs, event_days: 
 impl Trail {
     /// Records each new state until the node stops.
     pub(crate) async fn follow_trust(self: Arc<Self>, sources: Arc<TrustedSources>) -> Result<(), NodeError> {
-        // A new cluster raises its version just before it serves, so this must not wait for the interval.
-        while let Ok(mut applied) = self
-            .shared
-            .groups()
-            .map(|groups| groups.control().watch_applied())
-        {
-            applied.mark_unchanged();
-            if self.has_detailed_events()? {
-                break;
-            }
-            wait_changed(&mut applied, INTERVAL).await;
-        }
         loop {
             self.record_trust(&sources).await?;
             tokio::time::sleep(INTERVAL).await;
         }
     }
 
-    fn has_detailed_events(&self) -> Result<bool, NodeError> {
-        let Ok(groups) = self.shared.groups() else {
-            return Ok(false);
-        };
-        Ok(groups
-            .control()
-            .with_view(|view| Capability::DetailedEvents.is_enabled(view))??)
-    }
-
-    /// Records the current state if it is new. It waits for the version of events that has values.
+    /// Records the current state if it is new.
     pub(crate) async fn record_trust(&self, sources: &TrustedSources) -> Result<(), NodeError> {
-        if !self.has_detailed_events()? {
-            return Ok(());
-        }
         let revocations = self.shared.directory.revocations();
         let revoked_in_file = revocations.read(|it| Vec::from_iter(it.file_keys().iter().copied()));
         let events = sources.events(&revoked_in_file);

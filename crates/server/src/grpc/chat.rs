@@ -79,8 +79,7 @@ impl Chat {
             request.request_id = format!("{:032x}", u128::from_be_bytes(random_id()?));
         }
         let create = |new: NewConversation| async move {
-            // The cluster version only increases, so an origin that can be stored now is stored by the call.
-            let origin_stored = !new.origin.is_empty() && self.service.stores_origins().await?;
+            let origin_stored = !new.origin.is_empty();
             let (mut view, created) = self
                 .service
                 .create_conversation(tenant, &auth::accessor(caller), new)

@@ -22,7 +22,7 @@ pub(super) fn response(own: NodeId, state: &PeerState) -> PingResponse {
         draining: state.draining,
         reaches: state.reaches.iter().map(|node| node.0).collect(),
         links: links::to_proto(own, &state.links),
-        sync_time_us: state.sync_time.map(links::micros),
+        sync_time_us: Some(links::micros(state.sync_time)),
         resting: state.resting.iter().map(|group| group.0).collect(),
         knows_asker: state.knows_requester,
         started: state.started,
@@ -32,7 +32,8 @@ pub(super) fn response(own: NodeId, state: &PeerState) -> PingResponse {
         lacks_last_export: state.lacks_last_export,
         backup_failure: state.backup_failure.clone().unwrap_or_default(),
         schedules_backups: state.schedules_backups,
-        has_round_interval: state.prefers_one_leader,
+        // Without it, a leader of 0.4.0 hands no group back to this node.
+        has_round_interval: true,
         without_quorum: state.without_quorum.iter().map(|group| group.0).collect(),
         vault_class: state.vault.as_str().to_owned(),
         issuer_sha256: trust.map_or_else(Bytes::new, |trust| Bytes::copy_from_slice(&trust.issuer)),
@@ -71,7 +72,7 @@ pub(super) fn read_state(from: NodeId, reply: PingResponse) -> Result<PeerState,
             draining: reply.draining,
             reaches: reply.reaches.into_iter().map(NodeId).collect(),
             links: links.collect(),
-            sync_time: reply.sync_time_us.map(duration),
+            sync_time: duration(reply.sync_time_us.unwrap_or_default()),
             resting: reply.resting.into_iter().map(GroupId).collect(),
             knows_requester: reply.knows_asker,
             started: reply.started,
@@ -81,7 +82,6 @@ pub(super) fn read_state(from: NodeId, reply: PingResponse) -> Result<PeerState,
             lacks_last_export: reply.lacks_last_export,
             backup_failure: Some(reply.backup_failure).filter(|cause| !cause.is_empty()),
             schedules_backups: reply.schedules_backups,
-            prefers_one_leader: reply.has_round_interval,
             without_quorum: reply.without_quorum.into_iter().map(GroupId).collect(),
             vault: reply.vault_class.parse().map_err(|_| TransportError::Broken)?,
             boot: BootId::try_from(&reply.boot_id[..]).map_err(|_| TransportError::Broken)?,
@@ -94,8 +94,7 @@ pub(super) fn read_state(from: NodeId, reply: PingResponse) -> Result<PeerState,
                 settled: reply.settled_time_ms.map(TimeMs),
             }),
             lease_ms: reply.lease_ms,
-            // Releases that support only version 1 do not set this field.
-            version: reply.cluster_version.max(1),
+            version: reply.cluster_version,
             load: reply.load.map(Load),
             disk_is_full: reply.disk_full,
             disk_headroom: reply.disk_headroom_bytes,
@@ -112,7 +111,7 @@ pub(super) fn read_state(from: NodeId, reply: PingResponse) -> Result<PeerState,
     }
 }
 
-/// Returns `None` for a release that does not report its authorities, or if a hash is malformed.
+/// Returns `None` if a hash is malformed.
 fn read_trust(reply: &PingResponse) -> Option<Trust> {
     let key = |bytes: &Bytes| <[u8; 32]>::try_from(&bytes[..]).ok();
     let trusted = reply.trusted_sha256.iter().take(TRUSTED_MAX);

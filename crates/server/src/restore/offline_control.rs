@@ -13,7 +13,7 @@ use eunoe_core::control::{
     self, Command, ControlMachine, NodeRow, NodeState, Process, Rejection, ReplicaCommand, Reply,
     RestoreSource, RootRow, ShareEpoch, Sharing, StartEpoch, StartIncarnation, SwitchEpoch, VerifyEpoch,
 };
-use eunoe_core::{Capability, Machine as _, StateView, Txn};
+use eunoe_core::{Machine as _, StateView, Txn, VERSION_FLOOR};
 use eunoe_crypto::{KeyArena, RootKey};
 use eunoe_keyring::{
     Keyring, KeyringLimits, ShareCombiner, VerifyError, root_commitments, share_among, sharing_params,
@@ -102,6 +102,9 @@ impl OfflineControl {
         is_behind: bool,
     ) -> Result<(), RestoreError> {
         let own = config.member(config.node_id).ok_or(RestoreError::NotSingleNode)?;
+        if control::cluster_version(&self.view())? < Some(VERSION_FLOOR) {
+            self.propose(&Command::RaiseVersion(VERSION_FLOOR).encode())?;
+        }
         let command = StartIncarnation {
             node: NodeRow {
                 id: own.node_id,
@@ -133,10 +136,6 @@ impl OfflineControl {
     ) -> Result<(), RestoreError> {
         if parents.is_empty() && source.is_none() {
             return Ok(());
-        }
-        // No node of an earlier release is left, so the version would be raised at the start anyway.
-        if !Capability::ReplicaTable.is_enabled(&self.view())? {
-            self.propose(&Command::RaiseVersion(Capability::ReplicaTable.version()).encode())?;
         }
         let node = self.node.0;
         self.propose(

@@ -139,6 +139,7 @@ pub(super) async fn peers(
 pub(super) async fn recovery_holder(core: &Node) -> Result<(), NodeError> {
     let shared = &core.shared;
     shared.spawn(readiness::watch(Arc::clone(shared)));
+    core.join().await?;
     core.unseal().await?;
     shared.spawn(egress::report_egress(Arc::clone(shared), core.readers.clone()));
     shared.health.set(HealthState::Serving);
@@ -148,9 +149,9 @@ pub(super) async fn recovery_holder(core: &Node) -> Result<(), NodeError> {
     draining.await.map(drop).map_err(|_| NodeError::Panicked)
 }
 
-/// Serves clients. Operators are served immediately, because a sealed cluster waits for one. Other callers
-/// are served once the node has the root. Returns after it is stopped and the calls in progress have
-/// finished.
+/// Serves clients. Operators are served once the node has joined, because a sealed cluster waits for one.
+/// Other callers are served once the node has the root. Returns after it is stopped and the calls in progress
+/// have finished.
 pub(super) async fn clients(
     core: &Node,
     network: &NetworkStack,
@@ -161,6 +162,10 @@ pub(super) async fn clients(
     let shared = &core.shared;
     let backups = core.open_backups()?;
     shared.spawn(readiness::watch(Arc::clone(shared)));
+    let Some(joined) = stop.run_until_cancelled(core.join()).await else {
+        return Ok(());
+    };
+    joined?;
     shared.spawn(load::sample(Arc::clone(shared), Arc::clone(log)));
     let services = core.services(stop.clone())?;
     ledger_run::close_earlier(shared, &services.ledger);

@@ -357,7 +357,7 @@ pub(crate) fn state() -> PeerState {
             (NodeId(3), None),
         ]
         .into(),
-        sync_time: Some(Duration::from_micros(900)),
+        sync_time: Duration::from_micros(900),
         resting: vec![GroupId(2)],
         knows_requester: true,
         started: true,
@@ -369,7 +369,6 @@ pub(crate) fn state() -> PeerState {
         lacks_last_export: true,
         backup_failure: Some("the backup destination is full".into()),
         schedules_backups: true,
-        prefers_one_leader: true,
         without_quorum: vec![GroupId(3)],
         vault: VaultClass::Hsm,
         trust: Some(Trust {

@@ -73,7 +73,7 @@ impl Clients {
         operator.cluster().status().await.expect("get the node's status")
     }
 
-    /// Waits until a node reports the newest cluster version. A new cluster starts at the first version.
+    /// Waits until a node reports the newest cluster version.
     pub async fn until_newest_version(&self, node: u64) {
         until_true("the cluster version is the newest", async || {
             self.status_of(node).await.cluster_version == CLUSTER_VERSION

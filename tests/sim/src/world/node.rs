@@ -239,6 +239,7 @@ impl Node {
 /// Starts a node, and hands its services to the simulated clients.
 async fn publish_services(core: RealNode, services: Arc<Mutex<Option<Services>>>) -> Result<(), NodeError> {
     core.start().await?;
+    core.join().await?;
     core.unseal().await?;
     *lock(&services) = Some(core.services(CancellationToken::new())?);
     Ok(())

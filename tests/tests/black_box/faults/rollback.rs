@@ -45,7 +45,7 @@ async fn a_rolled_back_node_is_quarantined_until_it_is_removed() {
         );
         assert_eq!(list(&dir.join("vault")), []);
     }
-    assert!(dir.join("removed").exists(), "0.2.0 would start");
+    assert!(dir.join("removed").exists());
     let (is_sound, findings) = cluster.fsck(3).await;
     assert!(!is_sound && findings.contains("is quarantined"), "{findings}");
     assert_erased(&client, &anna).await;

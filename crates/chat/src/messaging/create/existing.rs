@@ -1,7 +1,6 @@
 //! Finds what is already stored of a conversation to create.
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
 use eunoe_core::data::Profile;
 use eunoe_keyring::{Tenant, UnusedNames};
 use eunoe_proto::record::Status;
@@ -30,10 +29,8 @@ pub(super) struct Found {
 impl ChatService {
     /// Returns whether a creation may make a conversation its own principal. Erasing the staff who open a SUPPORT
     /// conversation must not destroy what a visitor writes in it later.
-    pub(super) async fn may_be_own_principal(&self, new: &NewConversation) -> ApiResult<bool> {
-        Ok(new.profile == Profile::Peer
-            || (new.first_visitor().is_none()
-                && Box::pin(self.context.records().supports(Capability::OwnPrincipal)).await?))
+    fn may_be_own_principal(new: &NewConversation) -> bool {
+        new.profile == Profile::Peer || new.first_visitor().is_none()
     }
 
     /// Like [`Self::find`], with a barrier if this node's state may be too old.
@@ -46,7 +43,7 @@ impl ChatService {
         is_current: bool,
     ) -> ApiResult<Found> {
         let keys = &self.context.keys;
-        let may_be_own = self.may_be_own_principal(new).await?;
+        let may_be_own = Self::may_be_own_principal(new);
         if !is_current {
             // A person who is not in memory is probably new, so a search before the barrier would be wasted.
             let is_held = |person: &Person| {
@@ -74,7 +71,7 @@ impl ChatService {
     ) -> ApiResult<Option<ConversationId>> {
         let Some(id) = found.id else { return Ok(None) };
         let Some(cached) = self.conversations.cached(&id).await? else {
-            let is_same = !found.is_own_principal || self.may_be_own_principal(new).await?;
+            let is_same = !found.is_own_principal || Self::may_be_own_principal(new);
             return is_same.then_some(None).ok_or_else(differs);
         };
         if cached.profile != new.profile {

@@ -10,7 +10,6 @@ use bytes::Bytes;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::custody::keys::FirstKeys;
 use eunoe_cluster::groups::{Chained, SubmitError};
-use eunoe_core::Capability;
 use eunoe_core::data::{
     self, ConversationState, CreateConversation, NewParticipant, Operation, ParticipantKind, Profile, Reply,
 };
@@ -271,12 +270,9 @@ impl ChatService {
         self.gate.admit(*tenant, new.growth())?;
         let keys = &self.context.keys;
         let tenant = self.same_tenant(tenant_id, *tenant)?;
-        // During an upgrade, a retry may reach a node that expects the first participant to be the principal.
-        if found.first > 0 && (found.id.is_some() || self.context.records().are_supported().await?) {
+        if found.first > 0 {
             new.participants[..=found.first].rotate_right(1);
             found.kids[..=found.first].rotate_right(1);
-        } else if found.first > 0 {
-            found.unused = None;
         }
         let mut purposes = Vec::new();
         let (principal, id) = match found.is_own_principal {
@@ -513,11 +509,7 @@ impl ChatService {
             sealed: &encrypted.naming,
             participants,
         };
-        let control = self.context.groups.control();
-        let operation = match control.with_view(|view| Capability::ShortIds.is_enabled(view))?? {
-            true => Operation::CreateWithShortIds(create),
-            false => Operation::Create(create),
-        };
+        let operation = Operation::CreateWithShortIds(create);
         Ok((data::encode_operation(&operation), encrypted))
     }
 

@@ -46,7 +46,7 @@ impl ChatService {
             .is_some();
         let kid = tenant.key().kid();
         drop((keys, tenant));
-        if is_known || !self.context.records().are_supported().await? {
+        if is_known {
             return Ok(None);
         }
         Ok(Some(UnconfirmedRules {

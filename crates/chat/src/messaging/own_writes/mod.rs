@@ -361,7 +361,7 @@ impl ChatService {
             self.context.barrier_of(group).await?;
         }
         ack.seq = self.sight(&ack.conversation, viewer).await?.shown(ack.seq);
-        ack.position.seq = self.position_seq(viewer, ack.seq)?;
+        ack.position.seq = super::sight::position_seq(viewer, ack.seq);
         Ok(ack)
     }
 

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
 use eunoe_core::control::KeyState;
 use eunoe_core::data::{HeadOf, News, NewsAfter, Page, ReadLimit};
 use eunoe_types::{ConversationId, ErrorCode, Seq, TenantId};
@@ -77,10 +76,6 @@ impl ChatService {
         }
         let old = Some(position).filter(|it| !it.is_empty());
         let old = old.map(CopyPosition::decode).transpose()?;
-        self.context
-            .records()
-            .require(Capability::CompleteChanges)
-            .await?;
         let read = match self
             .readable(tenant, &Reader::Tenant, &ConversationName::Id(id), purpose)
             .await

@@ -17,7 +17,7 @@ use super::hub::Listener;
 use super::live::LiveMessage;
 use super::notified::UnsentNotice;
 use super::subscription::{Subscriber, Subscription, TailEvent};
-use crate::messaging::Position;
+use crate::messaging::{Position, sight};
 use crate::storage::cache::conversation_not_found;
 
 /// Limits of what one subscription reads in a round.
@@ -254,7 +254,7 @@ impl Cursor {
     }
 
     pub(super) fn position(&self, Subscriber { chat, .. }: &Subscriber) -> ApiResult<Position> {
-        let seq = chat.position_seq(self.watched().read.viewer(), self.last)?;
+        let seq = sight::position_seq(self.watched().read.viewer(), self.last);
         Ok(Position {
             has_placeholders: self.watched().has_placeholders,
             ..chat.position(self.watched().conversation(), seq, self.revision)?

@@ -182,7 +182,7 @@ impl Subscriber {
         }
         // The screen may have passed a fence before the hub knew its key.
         signal.recheck();
-        watched.has_placeholders = watched.hides_any()? && chat.reports_restorations()?;
+        watched.has_placeholders = watched.hides_any()?;
         let mut first = vec![TailEvent::Heartbeat];
         if let Some(at) = position {
             if watched.erased_after(at.control_index)? {

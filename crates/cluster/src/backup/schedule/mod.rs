@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_backup::{Base, Header, Part, Reuse, SetManifest, Shared, SharedPart, UploadId, WrittenBackupSet};
+use eunoe_core::StateView;
 use eunoe_core::control::{self, BackupSetKind};
-use eunoe_core::{Capability, StateView};
 use eunoe_types::{Fault, GroupId, TimeMs};
 use tokio::time::{Instant, sleep_until};
 
@@ -70,15 +70,12 @@ impl Backups {
             return Ok(None);
         }
         self.control().with_view(|view: &dyn StateView| {
-            let is_enabled = Capability::ScheduledBackups.is_enabled(view)?;
-            Ok(control::genesis(view)?
-                .filter(|_| is_enabled)
-                .map(|genesis| UploadId {
-                    cluster: genesis.created.0,
-                    incarnation: genesis.incarnation.0.into(),
-                    term: leadership.term,
-                    number: 0,
-                }))
+            Ok(control::genesis(view)?.map(|genesis| UploadId {
+                cluster: genesis.created.0,
+                incarnation: genesis.incarnation.0.into(),
+                term: leadership.term,
+                number: 0,
+            }))
         })?
     }
 

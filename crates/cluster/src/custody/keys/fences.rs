@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use eunoe_core::{Capability, control};
 use eunoe_keyring::Keyring;
 use eunoe_raft::ReadError;
 use futures::StreamExt as _;
@@ -26,8 +25,6 @@ pub const FENCE_SPREAD: Duration = Duration::from_millis(1_000);
 /// Milliseconds for which the last barrier suffices for an ack that reports a message as readable. Any fence
 /// that this node does not know is more recent and not yet acknowledged.
 const RECENT_MS: u64 = 900;
-/// The same limit while some nodes may acknowledge a fence after 300 ms, without [`Capability::FenceSpread`].
-const RECENT_BEFORE_V4_MS: u64 = 250;
 /// Milliseconds after which the next barrier is prefetched, if acks are pending.
 const PREFETCH_AFTER_MS: u64 = 300;
 
@@ -40,8 +37,6 @@ struct BarrierPrefetch {
     passed_ms: watch::Sender<u64>,
     /// Request time of the newest barrier that has started.
     started_ms: AtomicU64,
-    /// How long a barrier suffices.
-    recent_ms: AtomicU64,
 }
 
 /// Tracks this node's knowledge of fences.
@@ -60,12 +55,6 @@ impl BarrierPrefetch {
         self.started_ms.fetch_max(requested_ms, Ordering::AcqRel);
         let control = self.groups.control();
         let position = control.read_barrier(BARRIER_TIMEOUT).await?;
-        if self.recent_ms.load(Ordering::Acquire) < RECENT_MS
-            && let Ok(Ok(version)) = control.with_view(control::cluster_version)
-            && Capability::FenceSpread.is_in(version)
-        {
-            self.recent_ms.store(RECENT_MS, Ordering::Release);
-        }
         self.passed_ms.send_if_modified(|last| {
             let is_newer = *last < requested_ms;
             *last = requested_ms.max(*last);
@@ -77,7 +66,7 @@ impl BarrierPrefetch {
     /// Returns whether a barrier requested at `requested_ms` is recent enough.
     fn is_recent(&self, requested_ms: u64) -> bool {
         let age_ms = self.now_ms().saturating_sub(requested_ms);
-        requested_ms > 0 && age_ms < self.recent_ms.load(Ordering::Acquire)
+        requested_ms > 0 && age_ms < RECENT_MS
     }
 
     fn is_prefetch_due(&self) -> bool {
@@ -111,7 +100,6 @@ impl Fences {
             groups,
             passed_ms: watch::Sender::new(0),
             started_ms: AtomicU64::new(0),
-            recent_ms: AtomicU64::new(RECENT_BEFORE_V4_MS),
         });
         let (prefetch_requests, requests) = mpsc::channel(1);
         tasks.spawn(Arc::clone(&prefetch).run(requests));

@@ -1,4 +1,4 @@
-//! Commands for audit events. They need [`crate::Capability::AuditEvents`], and each can be repeated.
+//! Commands for audit events. Each can be repeated.
 
 use eunoe_types::{NodeId, TimeMs};
 

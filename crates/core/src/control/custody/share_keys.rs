@@ -1,5 +1,5 @@
 //! The public keys to which later shares are encrypted for holders that are away
-//! (docs/design/erasure.md#absent-holders). They need [`crate::Capability::DeferredShares`].
+//! (docs/design/erasure.md#absent-holders).
 
 use eunoe_types::{Fault, NodeId, limits};
 

@@ -81,7 +81,7 @@ pub struct CancelErasure {
     /// The erasure's id.
     pub id: ErasureId,
     /// The [newest tenant](super::newest_tenant) at the time when the proposer checked that an erased
-    /// tenant's name had not been reused. `None` before [`crate::Capability::NewestTenant`].
+    /// tenant's name had not been reused. `None` before cluster version 2.
     pub newest_tenant: Option<u64>,
     /// Time on the edge's clock.
     pub time: TimeMs,

@@ -1,4 +1,4 @@
-//! Commands for the access ledger's gaps. They need [`crate::Capability::LedgerGaps`], and each can be repeated.
+//! Commands for the access ledger's gaps. Each can be repeated.
 
 use eunoe_types::{BootId, DecodeError, Decoder, Encoder, NodeId, TimeMs};
 

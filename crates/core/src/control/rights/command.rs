@@ -1,4 +1,4 @@
-//! Commands for records and legal holds. They need [`crate::Capability::Records`].
+//! Commands for records and legal holds.
 
 use eunoe_types::{DecodeError, Decoder, Encoder, HoldId, Kid, TimeMs, limits};
 

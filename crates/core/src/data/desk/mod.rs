@@ -1,5 +1,5 @@
 //! The state of a support desk: private notes, assignment, and the index of conversations by activity
-//! (docs/design/desk.md). Its operations need [`crate::Capability::Desk`].
+//! (docs/design/desk.md).
 
 pub(super) mod activity;
 pub(super) mod apply;

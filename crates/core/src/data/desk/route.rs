@@ -43,7 +43,7 @@ pub struct Route {
 fields! { Route { staff, revised } }
 
 /// Asks for a conversation's route. `None` if it has not changed since the journal started, or was purged. Needs
-/// [`Capability::MessageJournal`](crate::Capability::MessageJournal).
+/// cluster version 18.
 pub struct RouteOf(pub ConversationId);
 
 impl Query for RouteOf {

@@ -1,4 +1,4 @@
-//! Replies and annotations: messages that have a parent (ADR 0056). They need [`crate::Capability::Parents`].
+//! Replies and annotations: messages that have a parent (ADR 0056).
 
 pub(super) mod check;
 pub(super) mod invariant;

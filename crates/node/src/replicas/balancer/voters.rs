@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use eunoe_cluster::groups::Groups;
+use eunoe_core::StateView;
 use eunoe_core::control::{self, DestructionStatus, NodeSet, ReplicaSettings};
-use eunoe_core::{Capability, StateView};
 use eunoe_types::{Fault, GroupId, NodeId};
 use tokio::time::{Instant, timeout};
 
@@ -43,10 +43,8 @@ impl Swaps {
         let Some((old, new)) = next_swap(&voters, control.node_id(), nodes, may_spread) else {
             return Ok(());
         };
-        let is_allowed = control.with_view(|view| {
-            let is_ready = !nodes.responds(old) || last_reshare_is_complete(view, &voters)?;
-            Ok::<_, Fault>(is_ready && Capability::VoterSwaps.is_enabled(view)?)
-        })??;
+        let is_allowed =
+            !nodes.responds(old) || control.with_view(|view| last_reshare_is_complete(view, &voters))??;
         if is_allowed && timeout(SWAP_TIMEOUT, control.swap_voter(old, new, SWAP_TIMEOUT)).await == Ok(Ok(()))
         {
             tracing::info!(from = %old, to = %new, "a learner took over a vote in the control group");

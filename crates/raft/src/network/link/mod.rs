@@ -1,7 +1,7 @@
 //! Links: one long-lived stream to each peer, whose frames carry the messages of all groups (ADR 0032).
 //!
-//! A link is only ever a faster path. While there is none, because the cluster version is too low, or the peer
-//! refuses it or cannot be reached, each group uses its own stream and calls.
+//! A link is only ever a faster path. While there is none, because the peer refuses it or cannot be reached,
+//! each group uses its own stream and calls.
 
 mod sender;
 mod substream;
@@ -37,7 +37,6 @@ pub(crate) struct Links(Arc<Registry>);
 struct Registry {
     common: Arc<Common>,
     demands: Demands,
-    is_enabled: AtomicBool,
     links: Mutex<BTreeMap<NodeId, Arc<Link>>>,
     tasks: TaskSet,
 }
@@ -114,15 +113,9 @@ impl Links {
                 frames_with_entries,
             }),
             demands: Demands::default(),
-            is_enabled: AtomicBool::new(false),
             links: Mutex::default(),
             tasks: TaskSet::default(),
         }))
-    }
-
-    /// Allows links to be opened.
-    pub(crate) fn enable(&self) {
-        self.0.is_enabled.store(true, Ordering::Relaxed);
     }
 
     /// Only the node's rounds may call this, because holds must not overlap.
@@ -179,7 +172,7 @@ impl Links {
     /// Returns the link's queue, or else asks for the link to be opened.
     fn jobs(&self, link: &Link) -> Option<mpsc::UnboundedSender<Job>> {
         let jobs = link.jobs.borrow().clone().filter(|jobs| !jobs.is_closed());
-        if jobs.is_none() && self.0.is_enabled.load(Ordering::Relaxed) {
+        if jobs.is_none() {
             link.wanted.notify_one();
         }
         jobs

@@ -213,7 +213,6 @@ impl<S: States> Cluster<S> {
             blocking: Blocking::Pool,
         };
         let raft = RaftNode::new(parts).unwrap();
-        raft.use_links();
         let group = raft.start_group(GROUP, Arc::new(Ledger)).await.unwrap();
         self.net.plug(id, raft.clone());
         self.members.insert(

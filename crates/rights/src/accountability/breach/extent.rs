@@ -57,7 +57,7 @@ fn is_in_scope(stored: &StoredBreach, entry: &LedgerEntry) -> bool {
 }
 
 /// Whether an entry shows that changes were already recorded when a breach started. The cluster does not store
-/// when it reached version 8.
+/// when it began to record them.
 fn is_earlier_change(stored: &StoredBreach, entry: &LedgerEntry) -> bool {
     is_change(entry) && entry.first_ms <= period(stored).0
 }

@@ -7,8 +7,8 @@ use eunoe_chat::records::{Opened, is_conflict, retry_conflicts, unchanged};
 use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_chat::wire::{bounded, id16, optional_time, stored_time, timestamp, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::control;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
-use eunoe_core::{Capability, control};
 use eunoe_proto::accountability::{
     Breach, BreachRisk, BreachScope, BreachTotals, ListBreachesRequest, ListBreachesResponse,
     OpenBreachRequest, OpenBreachResponse, UpdateBreachRequest, UpdateBreachResponse,
@@ -224,7 +224,6 @@ impl AccountabilityService {
                 // The key is stored, because the node may get a new one, which is not to be revoked.
                 // After a change of key, the current one may already be that replacement.
                 if request.scope() == BreachScope::Node
-                    && group.with_view(|view| Capability::Revocations.is_enabled(view))??
                     && !group.with_view(control::has_retired_tls_key)??
                 {
                     breach.node_key_sha256 = hex::encode(row.spki_sha256);
@@ -294,9 +293,7 @@ impl AccountabilityService {
     ) -> ApiResult<BreachTotals> {
         let old = read.value.reported.unwrap_or_default();
         let records = self.context.records();
-        if (new.subjects <= old.subjects && new.records <= old.records)
-            || !records.supports(Capability::BreachTotals).await?
-        {
+        if new.subjects <= old.subjects && new.records <= old.records {
             return Ok(old);
         }
         let reported = BreachTotals {

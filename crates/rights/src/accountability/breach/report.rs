@@ -77,13 +77,13 @@ const OF_UNSPLIT_ROOT: &str = "The root key of this cluster is not split, so a d
 const OF_LEDGER: [&str; 4] = [
     "People who have since been erased are not counted, because their entries in the access ledger were erased \
      with them. Only the number of requests to erase a person remains.",
-    "A crash before cluster version 17 is not known as a gap, and lost the reads and changes of its last seconds.",
+    "A crash under a release before 0.3.0 is not known as a gap, and lost the reads and changes of its last seconds.",
     "A change that failed after its checks, or an erasure that was cancelled or deferred, may be counted.",
     "The figures do not show what the credentials added, changes to the tenant's rules, or what other systems \
      passed on.",
 ];
-const OF_UNPROVEN_CHANGES: &str = "Changes and erasures may be missing. They are recorded only from cluster \
-     version 8 on, and the access ledger does not show that this was before the period started.";
+const OF_UNPROVEN_CHANGES: &str = "Changes and erasures may be missing. The first releases did not record them, \
+    and the access ledger does not show that recording began before the period started.";
 
 fn describe(gap: &LedgerGap) -> String {
     // A date has no seconds, so the end is rounded up.

@@ -2,7 +2,6 @@
 
 use eunoe_chat::call::random_id;
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::Capability;
 use eunoe_core::control::{CancelErasure, Command, ErasureRow, Reply, RequestErasure};
 use eunoe_proto::record::Job;
 use eunoe_proto::rights::{CaseStep, CaseStepKind};
@@ -21,13 +20,7 @@ pub(super) async fn defer_waiting(
     id: ErasureId,
 ) -> ApiResult<Option<ErasureId>> {
     let groups = &rights.context.groups;
-    let records = rights.context.records();
-    let is_supported = records.supports(Capability::WaitingErasures).await?;
-    let Some(row) = rights
-        .context
-        .erasure_row(&id)?
-        .filter(|row| is_supported && row.is_waiting())
-    else {
+    let Some(row) = rights.context.erasure_row(&id)?.filter(|row| row.is_waiting()) else {
         return Ok(None);
     };
     let ErasureRow {

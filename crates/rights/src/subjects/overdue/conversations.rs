@@ -79,7 +79,7 @@ impl RightsService {
             .await?
             .is_some_and(|title| !title.is_empty())
         {
-            let untitled = self.chat.encrypt_title(&id, "").await?;
+            let untitled = self.chat.encrypt_untitled(&id).await?;
             apply(DeskAction::Rename(&untitled)).await?;
         }
         Ok(None)

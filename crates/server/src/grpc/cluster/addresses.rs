@@ -1,13 +1,12 @@
 //! Changing a member's addresses.
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
-use eunoe_core::control::{self, AddressCommand, Addresses, Command, Rejection, SetAddresses};
+use eunoe_core::control::{AddressCommand, Addresses, Command, SetAddresses};
 use eunoe_node::membership::addresses::is_member_address;
 use eunoe_proto::cluster as proto;
 use eunoe_types::{ErrorCode, NodeId};
 
-use super::{CHANGE_TIMEOUT, Cluster, cluster_rejection};
+use super::{CHANGE_TIMEOUT, Cluster};
 
 impl Cluster {
     pub(super) async fn set_addresses(
@@ -18,11 +17,6 @@ impl Cluster {
         self.check_may_change(self.control())?;
         self.control().read_barrier(CHANGE_TIMEOUT).await?;
         self.admitted(request.node_id).await?;
-        // A node on an older release could not decode the command.
-        let version = self.control().with_view(control::cluster_version)??;
-        if !Capability::AddressChanges.is_in(version) {
-            return Err(cluster_rejection(Rejection::WrongVersion));
-        }
         let node = NodeId(request.node_id);
         let set = AddressCommand::Set(SetAddresses { node, addresses });
         self.propose(&Command::Addresses(set)).await?;

@@ -5,13 +5,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
-use eunoe_core::control::{self, Command, Rejection};
+use eunoe_core::control::{self, Command};
 use eunoe_proto::cluster as proto;
 use eunoe_types::ErrorCode;
 use futures::future::FutureExt as _;
 
-use super::{CHANGE_TIMEOUT, Cluster, cluster_rejection};
+use super::{CHANGE_TIMEOUT, Cluster};
 use crate::audit_trail::trace;
 use crate::grpc::backups;
 use crate::grpc::service::ResponseStream;
@@ -103,9 +102,6 @@ impl Cluster {
     pub(super) async fn turn_backups_off(&self) -> ApiResult<proto::DisableBackupsResponse> {
         let group = self.control();
         group.read_barrier(CHANGE_TIMEOUT).await?;
-        if !group.with_view(|view| Capability::BackupRule.is_enabled(view))?? {
-            return Err(cluster_rejection(Rejection::WrongVersion));
-        }
         // `apply` checks this too, but cannot name the nodes.
         let configured = group.with_view(|view| control::nodes_by_destination(view, true))??;
         if !configured.is_empty() {

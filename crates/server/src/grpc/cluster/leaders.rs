@@ -2,8 +2,7 @@
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::peer::outcome::GroupChange;
-use eunoe_core::Capability;
-use eunoe_core::control::{self, Command, LeaderChoice, LeaderCommand, LeaderPin, Rejection, SetLeaderSite};
+use eunoe_core::control::{self, Command, LeaderChoice, LeaderCommand, LeaderPin, SetLeaderSite};
 use eunoe_core::placement::SITE_BYTES_MAX;
 use eunoe_node::leadership::preference::Choice;
 use eunoe_node::membership::changes::{self, CHANGE_TIMEOUT};
@@ -12,7 +11,7 @@ use eunoe_node::survey::Probed;
 use eunoe_proto::cluster as proto;
 use eunoe_types::{GroupId, NodeId};
 
-use super::{Cluster, cluster_rejection};
+use super::Cluster;
 
 impl Cluster {
     pub(super) async fn transfer(
@@ -55,7 +54,7 @@ impl Cluster {
     /// Records a transfer, so that it holds. Returns whether that worked. The transfer has happened either way.
     async fn pin(&self, group: GroupId, node: NodeId) -> ApiResult<bool> {
         let row = self.control().with_view(|view| control::node(view, node))??;
-        let (Some(row), true) = (row, self.has_leader_choice()?) else {
+        let Some(row) = row else {
             return Ok(false);
         };
         let Some(state) = self.probe(&row).await else {
@@ -72,12 +71,6 @@ impl Cluster {
         }
     }
 
-    fn has_leader_choice(&self) -> ApiResult<bool> {
-        Ok(self
-            .control()
-            .with_view(|view| Capability::LeaderChoice.is_enabled(view))??)
-    }
-
     pub(super) async fn name_leader_site(
         &self,
         request: proto::SetLeaderSiteRequest,
@@ -90,9 +83,6 @@ impl Cluster {
             ));
         }
         self.check_quorum().await?;
-        if !self.has_leader_choice()? {
-            return Err(cluster_rejection(Rejection::WrongVersion));
-        }
         let choice = LeaderChoice {
             site: site.clone(),
             pins: Vec::new(),

@@ -268,7 +268,7 @@ impl Cluster {
                 .and_then(|state| state.backup_failure.clone())
                 .unwrap_or_default(),
             recovery,
-            sync_time_us: state.and_then(|state| state.sync_time).map(links::micros),
+            sync_time_us: state.map(|state| links::micros(state.sync_time)),
             load: state.and_then(|state| state.load).map(|load| load.0),
         })
     }

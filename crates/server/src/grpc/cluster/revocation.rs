@@ -6,8 +6,8 @@ use eunoe_chat::wire;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::env;
 use eunoe_cluster::identity::peer::SpkiHash;
-use eunoe_core::control::{self, Command, NodeRow, Rejection, RevocationCommand, RevokedKey, RevokedTokens};
-use eunoe_core::{Capability, StateView};
+use eunoe_core::StateView;
+use eunoe_core::control::{self, Command, NodeRow, RevocationCommand, RevokedKey, RevokedTokens};
 use eunoe_node::survey;
 use eunoe_node::tolerance::{Part, tolerance};
 use eunoe_proto::cluster as proto;
@@ -15,7 +15,7 @@ use eunoe_proto::peer::AwaitAppliedRequest;
 use eunoe_types::{ErrorCode, Fault, NodeId, Retry, TimeMs};
 use futures::future::join_all;
 
-use super::{CHANGE_TIMEOUT, Cluster, cluster_rejection};
+use super::{CHANGE_TIMEOUT, Cluster};
 use crate::audit_trail::trace;
 use crate::grpc::input;
 use crate::revocation::scoped_name;
@@ -88,11 +88,7 @@ impl Cluster {
             ));
         }
         self.prepare_revocation().await?;
-        // An older node would not enforce a revocation for one tenant.
-        let can_limit = self
-            .control()
-            .with_view(|view| Capability::TenantRevocations.is_enabled(view))??;
-        let scope = caller.tenant.name().filter(|_| can_limit);
+        let scope = caller.tenant.name();
         let account = self.context.keyring.unsealed()?.account("", &subject);
         trace::note_account(
             &self.context.people.keys_to_tag_in(scope, &subject).await?,
@@ -158,17 +154,11 @@ impl Cluster {
         }
     }
 
-    /// Catches up with the control group, and checks that every node can decode the command.
+    /// Catches up with the control group.
     async fn prepare_revocation(&self) -> ApiResult<()> {
         self.check_may_change(self.control())?;
         self.control().read_barrier(CHANGE_TIMEOUT).await?;
-        match self
-            .control()
-            .with_view(|view| Capability::Revocations.is_enabled(view))??
-        {
-            true => Ok(()),
-            false => Err(cluster_rejection(Rejection::WrongVersion)),
-        }
+        Ok(())
     }
 
     /// Checks that every group keeps a responding majority without `lost`, and that `lost` is not this node.

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_cluster::env;
-use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, Readmit, Suspend, SuspensionReason};
 use eunoe_raft::GroupHandle;
 use eunoe_types::GroupId;
@@ -39,7 +38,7 @@ impl World {
     ///
     /// The violation, if two nodes do not destroy an erasure or do not serve.
     pub(crate) fn outlast_absences(&mut self) -> Result<(), String> {
-        if !self.run_until(STEP_MAX, World::defers_shares) {
+        if !self.run_until(STEP_MAX, World::is_above_floor) {
             return Err("the cluster did not raise its version".to_owned());
         }
         let mut away = self.random.random_range(0..self.nodes.len());
@@ -133,11 +132,11 @@ impl World {
         self.nodes[node].core()?.raft().group(GroupId::CONTROL)
     }
 
-    pub(super) fn defers_shares(&self) -> bool {
+    fn is_above_floor(&self) -> bool {
         let version = self
             .control_of(0)
             .map(|group| group.with_view(control::cluster_version));
-        matches!(version, Some(Ok(Ok(version))) if Capability::SuspendedHolders.is_in(version))
+        matches!(version, Some(Ok(Ok(Some(version)))) if version >= eunoe_core::VERSION_FLOOR)
     }
 
     /// The control group's leader, if it has started a re-key attempt.

@@ -50,7 +50,7 @@ pub fn roll_back(seed: u64, rollback: Rollback) -> Result<(), String> {
         );
         world.bootstrap();
         world.await_step("the realm is bootstrapped", BOOTSTRAP_MAX, |world| {
-            world.all_serve() && world.defers_shares()
+            world.all_serve()
         })?;
         if moves {
             world.create_table(true, u32::MAX)?;

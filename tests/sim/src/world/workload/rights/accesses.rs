@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::wire::stored_time;
-use eunoe_cluster::api_error::ApiError;
 use eunoe_core::placement::Country;
 use eunoe_proto::accountability::{LedgerGap, ListAccessesRequest, ListAccessesResponse};
 use eunoe_types::TimeMs;
@@ -63,12 +62,6 @@ async fn read(workload: &mut Workload, case: &Case, country: Country) -> Option<
     let case = case.clone();
     let result = workload.caller.call_services(node, move |services| {
         boxed(async move {
-            // A new cluster takes a moment to reach its version.
-            services
-                .ledger
-                .records_gaps()?
-                .then_some(())
-                .ok_or_else(|| ApiError::internal("too early"))?;
             let received = services.ledger.now();
             let country = Some(country);
             let caller = Caller {
