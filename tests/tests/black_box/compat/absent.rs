@@ -2,17 +2,16 @@
 
 use std::fs;
 
-use eunoe_tests::cluster::{Cluster, Setup, programs};
+use eunoe_tests::cluster::Cluster;
 use eunoe_tests::wait::until_true;
 use rcgen::KeyPair;
 use serde_json::Value;
 
 use super::data::ReleasedData;
-use super::{BASELINE, Cli, Release};
+use super::{BASELINE, Cli, Release, assert_same};
 use crate::common::tenant::until_upgraded;
 use crate::erasure::absent::{History, until_absent, until_shares_can_be_deferred};
 use crate::erasure::{SHORT_LEASE, start, until_shared_among};
-use crate::operations::upgrade::run_from_now_on;
 use crate::residency::report::with;
 use crate::security::bad_calls::caller::{Caller, Identity};
 use crate::security::revocation::{call, certify, listener};
@@ -20,21 +19,9 @@ use crate::security::revocation::{call, certify, listener};
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make compat"]
 async fn the_released_cli_verifies_receipts_that_depend_on_an_absent_holder() {
-    assert_receipts_of_an_absence_verify(BASELINE).await;
-}
-
-pub(super) async fn assert_receipts_of_an_absence_verify(release: Release) {
-    let (_cluster, old) = erase_twice_during_an_absence(release).await;
-    let verified = old.verify_evidence("second").await;
-    assert!(verified[0]["not_proved"]["A11"].is_string(), "{verified}");
-}
-
-/// Saves the evidence `first`, which the release must verify, and `second`, which lists the assumption A11.
-/// Returns the cluster and the release's CLI.
-pub(super) async fn erase_twice_during_an_absence(release: Release) -> (Cluster, Cli) {
     let cluster = start(SHORT_LEASE).await;
     until_shares_can_be_deferred(&cluster).await;
-    let [old, new] = Cli::both(release, &cluster).map(|cli| cli.with("--tenant demo --node 1"));
+    let [old, new] = Cli::both(BASELINE, &cluster).map(|cli| cli.with("--tenant demo --node 1"));
     for name in ["first", "second"] {
         new.store_chat(name).await;
     }
@@ -50,58 +37,33 @@ pub(super) async fn erase_twice_during_an_absence(release: Release) -> (Cluster,
     }
 
     new.erase_with_evidence("second").await;
-    let by_new = new.verify_evidence("second").await;
-    assert!(by_new[0]["not_proved"]["A11"].is_string(), "{by_new}");
-    assert_eq!(by_new[3]["unknown"], 0, "{by_new}");
-    let monitored = old.run("audit monitor second.log --policy second.policy").await;
-    assert_eq!(monitored[0]["valid"], true);
-    (cluster, old)
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make compat"]
-async fn a_node_that_misses_the_first_re_key_after_the_upgrade_stays_a_holder() {
-    assert_absence_after_upgrade_is_survived(BASELINE).await;
-}
-
-pub(super) async fn assert_absence_after_upgrade_is_survived(release: Release) {
-    let directory = tempfile::tempdir().unwrap();
-    let link = directory.path().join("eunoed");
-    run_from_now_on(&link, &release.program("eunoed"));
-    let mut cluster = Cluster::start_with(Setup {
-        eunoed: link.clone(),
-        arguments: SHORT_LEASE,
-        ..Setup::default()
-    })
-    .await;
-    release.until_upgraded(&cluster).await;
-    until_shared_among(&cluster, &[1, 2, 3]).await;
-
-    run_from_now_on(&link, &programs::eunoed());
-    for node in 1..=3 {
-        cluster.terminate(node).await;
-        cluster.restart(&[node]).await;
+    for cli in [&old, &new] {
+        let verified = cli.verify_evidence("second").await;
+        assert!(verified[0]["not_proved"]["A11"].is_string(), "{verified}");
+        assert_eq!(verified[3]["unknown"], 0, "{verified}");
+        assert_eq!(verified[3]["valid"], true);
     }
-    until_upgraded(&cluster).await;
-    // The root is normally still the released one, but a released leader reshares it if it sees a restarted
-    // node before that has checked its vault.
-    let history = History::with_absence(&cluster, &[3]).await;
-    history.assert_survives_loss_of(&mut cluster, &[2]).await;
+}
+
+/// If the release recorded no share keys, the absent node's key is derived from the released root's shares.
+pub(super) async fn a_node_that_misses_the_first_re_key_stays_a_holder(release: Release) {
+    let mut data = ReleasedData::start(release).await;
+    release.until_upgraded(&data.cluster).await;
+    until_shared_among(&data.cluster, &[1, 2, 3]).await;
+
+    data.upgrade().await;
+    until_upgraded(&data.cluster).await;
+    let history = History::with_absence(&data.cluster, &[3]).await;
+    history.assert_survives_loss_of(&mut data.cluster, &[2]).await;
 }
 
 /// The release writes everything while node 3 is away, so nodes 1 and 3 have the root only through the
 /// deferred share.
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make compat"]
-async fn released_revocations_and_a_deferred_share_survive_the_loss_of_a_node() {
-    assert_revocations_and_a_deferred_share_survive(BASELINE).await;
-}
-
-pub(super) async fn assert_revocations_and_a_deferred_share_survive(release: Release) {
+pub(super) async fn revocations_and_a_deferred_share_survive_the_loss_of_a_node(release: Release) {
     let mut data = ReleasedData::start(release).await;
     release.until_upgraded(&data.cluster).await;
     until_shared_among(&data.cluster, &[1, 2, 3]).await;
-    let [old, _] = Cli::both(release, &data.cluster);
+    let [old, new] = Cli::both(release, &data.cluster);
     let operator = old.with("--role operator --node 1");
     let stolen = certify(&data.cluster, &KeyPair::generate().unwrap()).await;
     fs::write(data.cluster.dir().join("stolen.pem"), &stolen.cert).unwrap();
@@ -122,12 +84,12 @@ pub(super) async fn assert_revocations_and_a_deferred_share_survive(release: Rel
     data.open_directories(&[1, 3]).await;
     for node in [1, 3] {
         let endpoint = &data.cluster.context("platform", "demo", Some(node)).endpoints[0];
-        assert_revoked(&data.cluster, &old, endpoint, &revoked, &stolen).await;
+        assert_revoked(&data.cluster, &new, endpoint, &revoked, &stolen).await;
     }
 
     data.return_to_copy().await;
     let node = data.restore(&[1, 3]).await;
-    assert_revoked(&data.cluster, &old, &node.endpoint(), &revoked, &stolen).await;
+    assert_revoked(&data.cluster, &new, &node.endpoint(), &revoked, &stolen).await;
 }
 
 async fn revocations(operator: &Cli) -> Value {
@@ -137,7 +99,7 @@ async fn revocations(operator: &Cli) -> Value {
 /// The node lists the revocations, and refuses the stolen key but not another.
 async fn assert_revoked(cluster: &Cluster, cli: &Cli, endpoint: &str, expected: &Value, stolen: &Caller) {
     let operator = cli.with(&format!("--role operator --endpoint {endpoint}"));
-    assert_eq!(revocations(&operator).await, *expected);
+    assert_same(&revocations(&operator).await, expected);
     let address = listener(cluster, endpoint);
     let other = with(Identity::of_cluster(&cluster.dir().join("tls"), "dpo"));
     call(&other, &address).await.unwrap();

@@ -1,4 +1,4 @@
-//! This build accepts every command and flag of the last release, even those that its help no longer lists.
+//! This build accepts every command and flag of the last release's help, from which its reference is generated.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::path::Path;
 use eunoe_tests::cluster::programs;
 use tokio::process::Command;
 
-use super::{BASELINE, Release, stdout_of};
+use super::{BASELINE, stdout_of};
 
 /// The flags of each command. The program itself is the empty command.
 type Commands = BTreeMap<String, Vec<String>>;
@@ -84,15 +84,11 @@ async fn unknown_to(program: &Path, commands: &Commands) -> Vec<String> {
 #[tokio::test]
 #[ignore = "for make compat"]
 async fn every_released_command_and_flag_exists() {
-    assert_commands_and_flags_exist(BASELINE).await;
-}
-
-pub(super) async fn assert_commands_and_flags_exist(release: Release) {
     for (name, current, command, flag) in [
         ("eunoe", programs::eunoe(), "verify receipt", "--ticket"),
         ("eunoed", programs::eunoed(), "restore", "--data"),
     ] {
-        let released = commands_of(&release.program(name)).await;
+        let released = commands_of(&BASELINE.program(name)).await;
         assert!(
             released[command].iter().any(|found| found == flag),
             "{released:?}"

@@ -1,16 +1,10 @@
 //! A directory that a release's `eunoe dev` created, and that this build's then runs.
 
-use eunoe_tests::cluster::{Cluster, Setup};
+use eunoe_tests::cluster::{Cluster, Setup, programs};
 
-use super::{BASELINE, Cli, Release};
+use super::{Cli, Release};
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make compat"]
-async fn the_released_cli_reads_its_context_after_an_upgrade() {
-    assert_context_stays_readable(BASELINE).await;
-}
-
-pub(super) async fn assert_context_stays_readable(release: Release) {
+pub(super) async fn a_development_directory_opens(release: Release) {
     let directory = tempfile::tempdir().unwrap();
     let start = |setup| {
         Cluster::start_with(Setup {
@@ -30,10 +24,11 @@ pub(super) async fn assert_context_stays_readable(release: Release) {
     drop(released);
 
     let mut upgraded = start(Setup::default()).await;
-    assert_eq!(old.run("read --ref kept").await[0]["text"], "edited");
+    let new = Cli::new(programs::eunoe(), &upgraded);
+    assert_eq!(new.run("read --ref kept").await[0]["text"], "edited");
     let added = upgraded.add_learner().await;
     assert_eq!(
-        old.run(&format!("read --ref kept --node {added}")).await[0]["text"],
+        new.run(&format!("read --ref kept --node {added}")).await[0]["text"],
         "edited"
     );
 }

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::process::Command;
 
+use super::output::without_later_keys;
 use super::{Cli, Release, THIRD_APPEND, stdout_of};
 use crate::erasure::SHORT_LEASE;
 use crate::operations::upgrade::run_from_now_on;
@@ -88,6 +89,16 @@ impl ReleasedData {
             .to_owned();
         old.run("cluster backup --role operator").await;
         old.erase_with_evidence("erased").await;
+        // The first releases know only this name of `--state`.
+        let state = if self.release.version < 16 {
+            "--remember"
+        } else {
+            "--state"
+        };
+        old.run(&format!(
+            "audit monitor erased.log --policy erased.policy {state} erased.state"
+        ))
+        .await;
         self.expected = self.read(&old, "--node 1").await;
         assert_eq!(self.expected[0][0]["text"], "edited");
         assert_eq!(self.expected[1][0]["state"], "ERASED");
@@ -116,8 +127,9 @@ impl ReleasedData {
     /// Compares a result of [`Self::read`] with the release's. The erased conversation may have lost its rows by now,
     /// which leaves exactly its positions.
     fn assert_unchanged(&self, read: &[Vec<Value>]) {
+        let read = without_later_keys(&read, &self.expected);
         let mut expected = self.expected.clone();
-        if read[1] != expected[1] {
+        if read[1] != json!(expected[1]) {
             let last = expected[1].last().unwrap()["time_ms"].clone();
             for (seq, message) in (1u64..).zip(&mut expected[1]) {
                 let id = format!("{}{seq:016x}", &self.erased_id[..16]);
@@ -125,13 +137,13 @@ impl ReleasedData {
                     json!({"from": "visitor", "id": id, "seq": seq, "state": "ERASED", "time_ms": last});
             }
         }
-        assert_eq!(read, expected);
+        assert_eq!(read, json!(expected));
     }
 
     /// Checks the files of these stopped nodes, starts this build on them, and compares what each returns. Each must
     /// also recognise the repeat of an append that the release stored.
     pub(super) async fn open_directories(&mut self, nodes: &[u64]) {
-        let [old, new] = Cli::both(self.release, &self.cluster);
+        let [_, new] = Cli::both(self.release, &self.cluster);
         new.verify_evidence("erased").await;
         for &node in nodes {
             let (is_sound, findings) = self.cluster.fsck(node).await;
@@ -145,16 +157,16 @@ impl ReleasedData {
                 [&repeated["replayed"], &repeated["seq"]],
                 [&json!(true), &json!(3)]
             );
-            self.assert_unchanged(&self.read(&old, &format!("--node {node}")).await);
+            self.assert_unchanged(&self.read(&new, &format!("--node {node}")).await);
         }
     }
 
-    /// The log that this build continues must extend the copy that the release wrote.
+    /// The log that this build continues must extend the copy and the monitor's state that the release wrote.
     pub(super) async fn assert_log_continues(&self) {
-        let [old, new] = Cli::both(self.release, &self.cluster);
+        let [_, new] = Cli::both(self.release, &self.cluster);
         new.erase_with_evidence("kept").await;
         new.run("audit fetch erased.log").await;
-        old.run("audit monitor erased.log --policy kept.policy --remember erased.state")
+        new.run("audit monitor erased.log --policy kept.policy --state erased.state")
             .await;
     }
 
@@ -185,11 +197,22 @@ impl ReleasedData {
         }
         node.start();
         node.client(&self.cluster, "platform", "demo").await;
-        let [old, _] = Cli::both(self.release, &self.cluster);
+        let [_, new] = Cli::both(self.release, &self.cluster);
         let endpoint = format!("--endpoint {}", node.endpoint());
-        self.assert_unchanged(&self.read(&old, &endpoint).await);
+        self.assert_unchanged(&self.read(&new, &endpoint).await);
         node
     }
+}
+
+/// The check for a release that stores no records.
+pub(super) async fn directories_evidence_and_a_backup_open_whole(release: Release) {
+    let mut data = ReleasedData::start(release).await;
+    data.write().await;
+    data.stop_and_copy().await;
+    data.open_directories(&[1, 2, 3]).await;
+    data.assert_log_continues().await;
+    data.return_to_copy().await;
+    data.restore(&[1, 2, 3]).await;
 }
 
 fn find_attachment(message: &Value) -> Option<&str> {

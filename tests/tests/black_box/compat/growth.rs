@@ -11,7 +11,7 @@ use eunoe_tests::scan::Needles;
 use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
 use eunoe_types::ConversationId;
 
-use super::{BASELINE, Cli, Release};
+use super::{Cli, Release};
 use crate::erasure::{TENANT, assert_erased, assert_intact, create_chat, erase, subject, wait_for};
 use crate::load::Load;
 use crate::operations::upgrade::run_from_now_on;
@@ -73,13 +73,8 @@ async fn upgraded(release: Release, directory: &std::path::Path) -> (Cluster, Ve
     (cluster, chats, ciphertext)
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make compat"]
-async fn one_group_splits_into_nine_during_appends_a_purge_and_a_watch_with_a_node_down() {
-    assert_one_group_splits(BASELINE).await;
-}
-
-pub(super) async fn assert_one_group_splits(release: Release) {
+/// It splits during appends, a purge and a watch.
+pub(super) async fn one_group_splits_into_nine_with_a_node_down(release: Release) {
     let directory = tempfile::tempdir().unwrap();
     let (mut cluster, old, ciphertext) = upgraded(release, directory.path()).await;
     let (erased, kept) = old.split_at(2);

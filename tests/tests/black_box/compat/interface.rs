@@ -6,23 +6,10 @@ use eunoe_tests::cluster::{Cluster, Setup, programs};
 use eunoe_tests::exposition;
 use serde_json::Value;
 
-use super::{BASELINE, Cli, Release, shop};
+use super::output::key_paths;
+use super::{BASELINE, Cli, shop};
 use crate::common::tenant::until_upgraded;
 use crate::erasure::SHORT_LEASE;
-
-/// The path of every key in a JSON value.
-fn key_paths(value: &Value, prefix: &str) -> BTreeSet<String> {
-    let children: Vec<(String, &Value)> = match value {
-        Value::Object(map) => map
-            .iter()
-            .map(|(key, child)| (format!("{prefix}.{key}"), child))
-            .collect(),
-        Value::Array(items) => items.iter().map(|item| (format!("{prefix}[]"), item)).collect(),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Vec::new(),
-    };
-    let nested = children.iter().flat_map(|(path, child)| key_paths(child, path));
-    nested.chain([prefix.to_owned()]).collect()
-}
 
 fn printed_keys(printed: shop::Printed) -> BTreeSet<String> {
     printed
@@ -40,16 +27,12 @@ fn assert_kept(old: &BTreeSet<String>, new: &BTreeSet<String>) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make compat"]
 async fn the_released_cli_works_with_new_nodes_and_verifies_their_evidence() {
-    assert_cli_works_with_new_nodes(BASELINE).await;
-}
-
-pub(super) async fn assert_cli_works_with_new_nodes(release: Release) {
     let cluster = Cluster::start_with(Setup {
         arguments: SHORT_LEASE,
         ..Setup::default()
     })
     .await;
-    let [old, new] = Cli::both(release, &cluster);
+    let [old, new] = Cli::both(BASELINE, &cluster);
     old.store_chat("kept").await;
     new.store_chat("erased").await;
     new.erase_with_evidence("erased").await;
@@ -88,13 +71,9 @@ pub(super) async fn assert_cli_works_with_new_nodes(release: Release) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make compat"]
 async fn the_released_cli_reads_threads_and_reacts_in_them() {
-    assert_cli_reads_threads(BASELINE).await;
-}
-
-pub(super) async fn assert_cli_reads_threads(release: Release) {
     let cluster = Cluster::start().await;
     until_upgraded(&cluster).await;
-    let [old, new] = Cli::both(release, &cluster);
+    let [old, new] = Cli::both(BASELINE, &cluster);
     new.run("conversation create --ref t --visitor anna").await;
     let root = new.run("append --ref t --from visitor --text question").await;
     let root = root[0]["message_id"].as_str().unwrap();

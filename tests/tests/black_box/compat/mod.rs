@@ -1,83 +1,33 @@
-//! Programs and data of earlier releases, against this build. `make compat` builds those releases.
+//! The data of all releases and the programs of the last one, against this build. `make compat` builds those releases.
 
 mod absent;
 mod commands;
 mod context;
 mod data;
+mod floor;
 mod growth;
+mod imported;
 mod interface;
-mod oldest;
+mod output;
+mod owners;
 mod records;
+mod releases;
 mod requests;
 mod shop;
+mod staff;
+mod stuck;
 mod threads_and_events;
-mod version_16;
-mod version_7;
-mod version_8;
 
-use std::path::{Path, PathBuf};
-use std::{env, fs};
+use std::fs;
+use std::path::PathBuf;
 
 use eunoe_tests::cluster::{Cluster, programs};
-use eunoe_tests::wait::until_true;
 use serde_json::Value;
 use tokio::process::Command;
 
-#[derive(Clone, Copy)]
-struct Release {
-    /// The environment variable that names the directory of its programs.
-    variable: &'static str,
-    /// Its newest cluster version.
-    version: u32,
-}
-
-/// The release in `compat/RELEASE`.
-const BASELINE: Release = Release {
-    variable: "EUNOE_RELEASE",
-    version: 17,
-};
-/// The release in `compat/VERSION_16_RELEASE`.
-const VERSION_16: Release = Release {
-    variable: "EUNOE_VERSION_16_RELEASE",
-    version: 16,
-};
-/// The release in `compat/VERSION_8_RELEASE`.
-const VERSION_8: Release = Release {
-    variable: "EUNOE_VERSION_8_RELEASE",
-    version: 8,
-};
-/// The release in `compat/VERSION_7_RELEASE`.
-const VERSION_7: Release = Release {
-    variable: "EUNOE_VERSION_7_RELEASE",
-    version: 7,
-};
-/// The release in `compat/OLDEST_RELEASE`.
-const OLDEST: Release = Release {
-    variable: "EUNOE_OLDEST_RELEASE",
-    version: 6,
-};
-
-impl Release {
-    /// Without the variable, this build is compared with itself.
-    fn is_this_build(self) -> bool {
-        env::var_os(self.variable).is_none()
-    }
-
-    fn program(self, name: &str) -> PathBuf {
-        let current = || programs::eunoe().with_file_name(name);
-        env::var_os(self.variable).map_or_else(current, |directory| Path::new(&directory).join(name))
-    }
-
-    /// Waits until all nodes of a new cluster have the release's newest cluster version.
-    async fn until_upgraded(self, cluster: &Cluster) {
-        for node in cluster.nodes() {
-            until_true("the release has its newest cluster version", async || {
-                cluster.status_of(node).await.cluster_version >= self.version
-            })
-            .await;
-        }
-    }
-}
+use output::assert_same;
+use releases::Release;
+use releases::baseline::RELEASE as BASELINE;
 
 /// Runs a command that must succeed, and returns its standard output.
 async fn stdout_of(command: &mut Command) -> String {
@@ -109,8 +59,8 @@ impl Cli {
 
     /// The released program and the current one, for a cluster that this build's `eunoe dev` created.
     fn both(release: Release, cluster: &Cluster) -> [Self; 2] {
-        if release.version <= VERSION_8.version {
-            // A new context has a key that 0.1.0 refuses. `context.rs` tests the release's own context.
+        if release.version <= releases::version_8::RELEASE.version {
+            // The release must write its data, and refuses this key of a new context.
             let path = cluster.dir().join("context.toml");
             let mut context: toml::Table = fs::read_to_string(&path).unwrap().parse().unwrap();
             context.remove("http_url");
@@ -198,7 +148,7 @@ impl Cli {
             format!("verify receipt {name}.receipt --ticket {name}.ticket"),
             format!("verify log {name}.log"),
             format!("verify residency {name}.report"),
-            format!("audit monitor {name}.log --remember {name}.state"),
+            format!("audit monitor {name}.log --state {name}.state"),
         ] {
             results.extend(self.run(&format!("{line} --policy {name}.policy")).await);
         }

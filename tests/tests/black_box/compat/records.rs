@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::data::ReleasedData;
 use super::shop::{self, LEDGER, Printed};
-use super::{BASELINE, Cli, Release};
+use super::{Cli, Release, assert_same};
 
 /// Command lines that the stored records forbid, and the reasons.
 const REFUSED: &[(&str, &str)] = &[
@@ -85,7 +85,7 @@ async fn ledger(cli: &Cli) -> Vec<Value> {
 
 async fn assert_whole_and_binding(cli: &Cli, expected: &Printed) {
     for (line, output) in shop::read(cli).await {
-        assert_eq!(output, expected[line], "{} {line}", cli.options);
+        assert_same(&[(line, output)], &[(line, &expected[line])]);
     }
     for &(line, reason) in REFUSED {
         cli.assert_refused(line, reason).await;
@@ -108,17 +108,11 @@ async fn assert_records_can_be_continued(cli: &Cli, expected: &Printed) {
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make compat"]
-async fn released_data_opens_whole_from_directories_and_from_a_backup() {
-    assert_data_opens_whole(BASELINE).await;
-}
-
 /// Covers directories and a backup together, because they share the cluster that the release wrote.
-pub(super) async fn assert_data_opens_whole(release: Release) {
+pub(super) async fn records_open_whole(release: Release) {
     let mut data = ReleasedData::start(release).await;
     release.until_upgraded(&data.cluster).await;
-    let [old, _] = Cli::both(release, &data.cluster);
+    let [old, new] = Cli::both(release, &data.cluster);
     let released = old.with("--tenant shop");
     shop::write(&released).await;
     // The backup must contain the index of conversations and ledger entries, which these reads create.
@@ -131,26 +125,26 @@ pub(super) async fn assert_data_opens_whole(release: Release) {
     data.stop_and_copy().await;
 
     data.open_directories(&[1, 2, 3]).await;
-    let nodes = [1, 2, 3].map(|node: u64| old.with(&format!("--tenant shop --node {node}")));
+    let nodes = [1, 2, 3].map(|node: u64| new.with(&format!("--tenant shop --node {node}")));
     // The other reads add to the ledger, so it comes first.
     for cli in &nodes {
-        assert_eq!(ledger(cli).await, ledger_at_stop, "{}", cli.options);
+        assert_same(&ledger(cli).await, &ledger_at_stop);
     }
     for cli in &nodes {
         assert_whole_and_binding(cli, &expected).await;
     }
     data.assert_log_continues().await;
-    assert_records_can_be_continued(&released, &expected).await;
+    assert_records_can_be_continued(&new.with("--tenant shop"), &expected).await;
     data.assert_backups_are_pruned().await;
 
     data.return_to_copy().await;
     let node = data.restore(&[1, 2, 3]).await;
-    let restored = old.with(&format!("--tenant shop --endpoint {}", node.endpoint()));
+    let restored = new.with(&format!("--tenant shop --endpoint {}", node.endpoint()));
     restored
         .assert_refused("read --ref anna", "RESTORE_UNCONFIRMED")
         .await;
     restored.run("policy confirm-restore").await;
-    assert_eq!(ledger(&restored).await, ledger_at_backup);
+    assert_same(&ledger(&restored).await, &ledger_at_backup);
     // A notice names the countries of the nodes, and the restored node is the only one.
     for line in ["notice show chat", "notice show chat --version 1"] {
         expected.get_mut(line).unwrap()[0]["countries"] = json!(["FR"]);

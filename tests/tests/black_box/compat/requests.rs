@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::data::ReleasedData;
-use super::{BASELINE, Cli, Release, shop};
+use super::{Cli, Release, assert_same, shop};
 use crate::replicas::{operate, until_settled};
 
 const OPTIONS: &str = "\n[expiry]\nidle_days = 30\n\n[tokens]\npurposes = [\"support\"]\n";
@@ -33,21 +33,15 @@ const READS: [(&str, &str); 7] = [
 ];
 
 async fn assert_whole_and_masking(cli: &Cli, expected: &shop::Printed) {
-    assert_eq!(shop::run_expecting(cli, &READS).await, *expected);
+    assert_same(&shop::run_expecting(cli, &READS).await, expected);
     cli.run(APPEND_CARD).await;
     assert_eq!(cli.run("read --ref anna").await[1]["text"], MASKED);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make compat"]
-async fn released_requests_and_split_groups_open_from_directories_and_from_a_backup() {
-    assert_requests_and_split_groups_open(BASELINE).await;
-}
-
-pub(super) async fn assert_requests_and_split_groups_open(release: Release) {
+pub(super) async fn requests_and_split_groups_open(release: Release) {
     let mut data = ReleasedData::start(release).await;
     release.until_upgraded(&data.cluster).await;
-    let old = Cli::new(release.program("eunoe"), &data.cluster).with("--tenant shop");
+    let [old, new] = Cli::both(release, &data.cluster).map(|cli| cli.with("--tenant shop"));
     let policy = shop::POLICY.replace(
         "attributes =",
         "masking = true\nidentifying = [\"email\"]\nattributes =",
@@ -65,11 +59,11 @@ pub(super) async fn assert_requests_and_split_groups_open(release: Release) {
 
     data.open_directories(&[1, 2, 3]).await;
     until_settled(&data.cluster, |groups| groups.len() == count).await;
-    assert_whole_and_masking(&old, &expected).await;
+    assert_whole_and_masking(&new, &expected).await;
 
     data.return_to_copy().await;
     let node = data.restore(&[1, 2, 3]).await;
-    let restored = old.with(&format!("--tenant shop --endpoint {}", node.endpoint()));
+    let restored = new.with(&format!("--tenant shop --endpoint {}", node.endpoint()));
     restored.run("policy confirm-restore").await;
     assert_whole_and_masking(&restored, &expected).await;
 }

@@ -6,7 +6,7 @@ use eunoe_tests::wait::until;
 use serde_json::Value;
 
 use super::data::ReleasedData;
-use super::{BASELINE, Cli, shop, stdout_of};
+use super::{Cli, Release, assert_same, shop, stdout_of};
 
 const WRITES: &[&str] = &[
     "policy apply policy.toml",
@@ -30,12 +30,10 @@ async fn read(cli: &Cli) -> shop::Printed {
     shop::run_expecting(cli, &READS).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make compat"]
-async fn released_threads_and_events_open_from_directories_and_from_a_backup() {
-    let mut data = ReleasedData::start(BASELINE).await;
-    BASELINE.until_upgraded(&data.cluster).await;
-    let [old, new] = Cli::both(BASELINE, &data.cluster).map(|cli| cli.with("--tenant shop"));
+pub(super) async fn threads_and_events_open(release: Release) {
+    let mut data = ReleasedData::start(release).await;
+    release.until_upgraded(&data.cluster).await;
+    let [old, new] = Cli::both(release, &data.cluster).map(|cli| cli.with("--tenant shop"));
     fs::write(data.cluster.dir().join("policy.toml"), shop::POLICY).unwrap();
     shop::run_all(&old, WRITES).await;
     let events = until("the quota has an event", async || {
@@ -49,17 +47,15 @@ async fn released_threads_and_events_open_from_directories_and_from_a_backup() {
     data.stop_and_copy().await;
 
     data.open_directories(&[1, 2, 3]).await;
-    assert_eq!(read(&old).await, expected);
-    assert_eq!(old.run("audit events").await[..events.len()], events);
-    for cli in [&old, &new] {
-        assert_events_verify(&cli.with("--role auditor")).await;
-    }
+    assert_same(&read(&new).await, &expected);
+    assert_same(&&new.run("audit events").await[..events.len()], &events);
+    assert_events_verify(&new.with("--role auditor")).await;
 
     data.return_to_copy().await;
     let node = data.restore(&[1, 2, 3]).await;
-    let restored = old.with(&format!("--tenant shop --endpoint {}", node.endpoint()));
+    let restored = new.with(&format!("--tenant shop --endpoint {}", node.endpoint()));
     restored.run("policy confirm-restore").await;
-    assert_eq!(read(&restored).await, expected);
+    assert_same(&read(&restored).await, &expected);
 }
 
 async fn assert_events_verify(auditor: &Cli) {

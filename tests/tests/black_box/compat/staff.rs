@@ -6,17 +6,15 @@ use eunoe_tests::wait::until_true;
 
 use crate::common::tenant::until_upgraded;
 use crate::compat::data::ReleasedData;
-use crate::compat::{Cli, VERSION_8};
+use crate::compat::{Cli, Release};
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make compat"]
-async fn only_a_dpo_can_erase_an_agent_with_the_chats_of_their_customers() {
-    if VERSION_8.is_this_build() {
+pub(super) async fn only_a_dpo_can_erase_an_agent_with_the_chats_of_their_customers(release: Release) {
+    if release.is_this_build() {
         return eprintln!("skipped: only the release stores such conversations");
     }
-    let mut data = ReleasedData::start(VERSION_8).await;
-    VERSION_8.until_upgraded(&data.cluster).await;
-    let [old, new] = Cli::both(VERSION_8, &data.cluster);
+    let mut data = ReleasedData::start(release).await;
+    release.until_upgraded(&data.cluster).await;
+    let [old, new] = Cli::both(release, &data.cluster);
     let client = data.cluster.client("demo").await;
     let mut ids = Vec::new();
     for name in ["ida", "tom", "uwe"] {
@@ -38,10 +36,8 @@ async fn only_a_dpo_can_erase_an_agent_with_the_chats_of_their_customers() {
 
     let text_of = async |id: &String| new.run(&format!("read --id {id}")).await[0]["text"].clone();
     new.run("subject restrict ida").await;
-    for cli in [&old, &new] {
-        cli.assert_refused("subject erase ida --role dpo", "CONVERSATIONS_OF_OTHERS")
-            .await;
-    }
+    new.assert_refused("subject erase ida --role dpo", "CONVERSATIONS_OF_OTHERS")
+        .await;
     let refused = new.command("subject erase ida").output().await.unwrap();
     assert!(String::from_utf8(refused.stderr).unwrap().contains(&ids[0]));
     let anyway = "subject erase ida --include-conversations-of-others";

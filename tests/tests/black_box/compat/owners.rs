@@ -7,7 +7,8 @@ use eunoe_tests::cluster::{Cluster, Setup, programs};
 use eunoe_tests::wait::until;
 use serde_json::Value;
 
-use crate::compat::{Cli, OLDEST};
+use crate::common::tenant::until_upgraded;
+use crate::compat::{Cli, Release};
 use crate::erasure::{PURPOSE, TENANT};
 use crate::operations::upgrade::run_from_now_on;
 
@@ -48,18 +49,10 @@ async fn assert_texts(cli: &Cli, which: &str, expected: &[Option<&str>]) -> Vec<
     messages
 }
 
-async fn until_upgraded(cluster: &Cluster) {
-    for node in cluster.nodes() {
-        cluster.until_newest_version(node).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make compat"]
-async fn released_messages_of_a_visitor_who_is_not_the_principal_are_erased() {
+pub(super) async fn messages_of_a_visitor_who_is_not_the_principal_are_erased(release: Release) {
     let directory = tempfile::tempdir().unwrap();
     let eunoed = directory.path().join("eunoed");
-    run_from_now_on(&eunoed, &OLDEST.program("eunoed"));
+    run_from_now_on(&eunoed, &release.program("eunoed"));
     let mut cluster = Cluster::start_with(Setup {
         eunoed: eunoed.clone(),
         arguments: &["--epoch-period", "86400", "--lease", "5", "--purge-deadline", "2"],
@@ -67,13 +60,13 @@ async fn released_messages_of_a_visitor_who_is_not_the_principal_are_erased() {
     })
     .await;
     // In place of the release, this build uses the visitor's key, which leaves nothing to redact.
-    let (redacted, state) = if OLDEST.is_this_build() {
+    let (redacted, state) = if release.is_this_build() {
         until_upgraded(&cluster).await;
         (0, "ERASED")
     } else {
         (2, "REDACTED")
     };
-    let [old, new] = Cli::both(OLDEST, &cluster);
+    let [old, new] = Cli::both(release, &cluster);
     let agent_first = format!("--id {}", store(&cluster, &old).await);
     cluster.stop().await;
     run_from_now_on(&eunoed, &programs::eunoed());

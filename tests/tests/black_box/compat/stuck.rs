@@ -2,17 +2,15 @@
 
 use crate::common::tenant::{POLICY, until_upgraded};
 use crate::compat::data::ReleasedData;
-use crate::compat::{Cli, VERSION_8};
+use crate::compat::{Cli, Release};
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make compat"]
-async fn a_dpo_frees_the_customers_whom_the_release_left_blocked() {
-    if VERSION_8.is_this_build() {
+pub(super) async fn a_dpo_frees_the_customers_whom_the_release_left_blocked(release: Release) {
+    if release.is_this_build() {
         return eprintln!("skipped: only the release leaves them blocked");
     }
-    let mut data = ReleasedData::start(VERSION_8).await;
-    VERSION_8.until_upgraded(&data.cluster).await;
-    let [old, new] = Cli::both(VERSION_8, &data.cluster);
+    let mut data = ReleasedData::start(release).await;
+    release.until_upgraded(&data.cluster).await;
+    let [old, new] = Cli::both(release, &data.cluster);
     std::fs::write(data.cluster.dir().join("policy.toml"), POLICY).unwrap();
     old.run("policy apply policy.toml").await;
     for name in ["anna", "anon", "bert", "carl"] {
