@@ -17,7 +17,7 @@ const VISITORS: usize = 256;
 const IN_FLIGHT: usize = 512;
 /// Conversations between two lines of progress.
 const PROGRESS: usize = 20_000;
-const BUILD_TIMEOUT: Duration = Duration::from_secs(1_800);
+const BUILD_TIMEOUT: Duration = Duration::from_mins(30);
 
 pub(crate) type Outcome<T> = Result<T, Box<dyn Error>>;
 

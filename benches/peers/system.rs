@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 /// Number of nodes per system.
 pub(crate) const NODES: usize = 3;
 /// Timeout for a server to start serving.
-const START_TIMEOUT: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -20,7 +20,7 @@ const STEP: Duration = Duration::from_millis(20);
 /// Delay between an error and the next attempt.
 const RETRY_DELAY: Duration = Duration::from_millis(20);
 /// The run fails if an append is not stored within this time.
-const APPEND_TIMEOUT: Duration = Duration::from_secs(120);
+const APPEND_TIMEOUT: Duration = Duration::from_mins(2);
 
 type WriterResult = Result<(), Box<dyn Error + Send + Sync>>;
 

@@ -12,10 +12,10 @@ use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 const CONCURRENCY: usize = 4;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// An erasure that is not destroyed within this time is treated as stuck.
-const TIMEOUT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_mins(10);
 const LIST_INTERVAL: Duration = Duration::from_millis(200);
 /// An erasure that is not purged within this time is treated as stuck.
-pub const PURGE_TIMEOUT: Duration = Duration::from_secs(900);
+pub const PURGE_TIMEOUT: Duration = Duration::from_mins(15);
 
 /// Erases people urgently. Returns the time from fence to key destruction for each, in ascending order.
 pub async fn erase(client: &Client, names: &[String]) -> Result<Vec<Duration>, Box<dyn Error>> {

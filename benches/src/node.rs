@@ -15,7 +15,7 @@ use crate::cluster::{Cluster, binaries, end, setup};
 /// The id of the only node.
 const NODE: u64 = 1;
 /// Longest wait for a node to become ready. Callgrind slows it down about fifty times.
-const START_TIMEOUT: Duration = Duration::from_secs(180);
+const START_TIMEOUT: Duration = Duration::from_mins(3);
 /// How long the idle work of a node is counted.
 const IDLE: Duration = Duration::from_secs(2);
 
@@ -105,8 +105,8 @@ impl NodeProcess<'_> {
         let mut context = self.cluster.context_of(role, tenant);
         // A retry would be counted as part of the call.
         context.timeouts.connect = Duration::from_secs(30);
-        context.timeouts.attempt = Duration::from_secs(60);
-        context.timeouts.call = Duration::from_secs(120);
+        context.timeouts.attempt = Duration::from_mins(1);
+        context.timeouts.call = Duration::from_mins(2);
         Ok(Client::connect(context).await?)
     }
 

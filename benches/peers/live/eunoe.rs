@@ -27,7 +27,7 @@ use crate::system::{Failure, NODES, PAGE};
 /// Conversations or tails that are prepared concurrently.
 const CONCURRENCY: usize = 128;
 /// Longest time for creating all conversations, and for opening all tails.
-const PREPARATION_TIMEOUT: Duration = Duration::from_secs(3_600);
+const PREPARATION_TIMEOUT: Duration = Duration::from_hours(1);
 /// Preparation stops before the kernel has to kill a process.
 const AVAILABLE_BYTES_MIN: u64 = 1 << 30;
 

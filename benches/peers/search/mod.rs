@@ -206,7 +206,7 @@ impl<'a> Store<'a> {
                 found += page.subjects.len();
                 page_token = page.next_page_token;
             } else {
-                let tomorrow = SystemTime::now() + Duration::from_secs(86_400);
+                let tomorrow = SystemTime::now() + Duration::from_hours(24);
                 let request = SearchMessagesRequest {
                     query: text.clone(),
                     purpose: PURPOSE.into(),

@@ -18,7 +18,7 @@ pub const P99_MS_MAX: f64 = 50.0;
 /// Messages for each page read and each new conversation.
 const MESSAGES_PER_PAGE: usize = 20;
 /// A delivery that has not arrived this long after the last send is missing.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
+const DRAIN_TIMEOUT: Duration = Duration::from_mins(1);
 /// The messages in flight while each conversation gets one.
 const SWEEP_CONCURRENCY: usize = 64;
 

@@ -22,9 +22,9 @@ use crate::error::failed;
 use crate::listing::MANIFEST_BYTES_MAX;
 
 /// The limit for a call that moves at most one chunk.
-pub(crate) const SHORT_CALL: Duration = Duration::from_secs(60);
+pub(crate) const SHORT_CALL: Duration = Duration::from_mins(1);
 /// The limit for a call that covers a whole table, or the names of all files.
-pub(crate) const LONG_CALL: Duration = Duration::from_secs(600);
+pub(crate) const LONG_CALL: Duration = Duration::from_mins(10);
 /// A blocked call keeps its thread after its timeout, and the node's storage needs the same pool of threads.
 const CALLS_MAX: usize = 64;
 

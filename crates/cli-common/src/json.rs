@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 /// Strips the protobuf prefix from the name of an enum value.
 pub fn short<'a>(name: &'a str, prefix: &str) -> &'a str {
-    name.strip_prefix(prefix).unwrap_or(name)
+    name.trim_prefix(prefix)
 }
 
 /// Converts a timestamp to milliseconds since the Unix epoch.

@@ -142,7 +142,7 @@ mod tests {
 
     #[test]
     fn a_non_idempotent_call_is_retried_only_if_it_had_no_effect() {
-        let mut attempts = Attempts::within(Duration::from_secs(60));
+        let mut attempts = Attempts::within(Duration::from_mins(1));
         let lost = ClientError::interrupted("lost");
         assert!(attempts.backoff_after(&lost, Repeat::Safe).is_some());
         assert!(attempts.backoff_after(&lost, Repeat::OnlyWithoutEffect).is_none());
@@ -172,7 +172,7 @@ mod tests {
             (ClientError::attempt_timed_out(), Outcome::Unknown),
             (ClientError::connect_timed_out(), Outcome::NoEffect),
         ] {
-            let mut attempts = Attempts::within(Duration::from_secs(60));
+            let mut attempts = Attempts::within(Duration::from_mins(1));
             assert_eq!(attempts.final_error(last.clone()), last, "no node gave a reason");
             for error in [&no_quorum, &ClientError::interrupted("lost"), &last] {
                 assert!(attempts.backoff_after(error, Repeat::Safe).is_some());
@@ -186,14 +186,14 @@ mod tests {
         }
         // An error that is more specific than a timeout is returned unchanged.
         let closed = node_error(Code::FailedPrecondition, "CLOSED", "no_effect");
-        let mut attempts = Attempts::within(Duration::from_secs(60));
+        let mut attempts = Attempts::within(Duration::from_mins(1));
         assert!(attempts.backoff_after(&no_quorum, Repeat::Safe).is_some());
         assert_eq!(attempts.final_error(closed.clone()), closed);
     }
 
     #[test]
     fn backoff_is_bounded_and_respects_the_server_delay() {
-        let mut attempts = Attempts::within(Duration::from_secs(3_600));
+        let mut attempts = Attempts::within(Duration::from_hours(1));
         let lost = ClientError::interrupted("lost");
         for _ in 0..50 {
             let delay = attempts
@@ -216,7 +216,7 @@ mod tests {
 
     #[test]
     fn a_refused_certificate_is_retried_a_few_times_and_not_until_the_deadline() {
-        let mut attempts = Attempts::within(Duration::from_secs(3_600));
+        let mut attempts = Attempts::within(Duration::from_hours(1));
         let refused = ClientError::refused_certificate("KEY_REVOKED", String::new());
         let retries = std::iter::from_fn(|| attempts.backoff_after(&refused, Repeat::OnlyWithoutEffect));
         assert_eq!(retries.take(100).count(), 6);

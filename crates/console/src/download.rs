@@ -14,7 +14,7 @@ use crate::reply::Reply;
 /// Maximum size of an export, which is made in memory.
 const BYTES_MAX: usize = 256 << 20;
 /// How long an export may take, including the wait for its turn.
-const WAIT_MAX: std::time::Duration = std::time::Duration::from_secs(120);
+const WAIT_MAX: std::time::Duration = std::time::Duration::from_mins(2);
 
 fn failed(detail: &str) -> Problem {
     Problem::new(

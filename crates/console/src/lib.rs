@@ -54,7 +54,7 @@ use visit::Console;
 /// Maximum concurrent connections; further ones wait.
 const CONNECTIONS_MAX: usize = 256;
 /// Maximum lifetime of a connection, which must cover the download of an export.
-const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
+const CONNECTION_AGE_MAX: Duration = Duration::from_mins(5);
 /// Maximum exports that are being made at the same time, for staff and for privacy links each.
 const EXPORTS_MAX: usize = 2;
 

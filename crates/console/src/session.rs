@@ -12,7 +12,7 @@ use crate::problem::{Problem, ask};
 use crate::provider::{Tokens, Unissued};
 
 /// The longest time for which a user stays signed in.
-const SIGNED_IN_MAX: Duration = Duration::from_secs(12 * 3_600);
+const SIGNED_IN_MAX: Duration = Duration::from_hours(12);
 /// How long before its end a token is refreshed. An export ends with its token, and may take two minutes.
 const REFRESH_MARGIN: Duration = Duration::from_secs(150);
 /// How long a valid token is used after a refresh has failed.

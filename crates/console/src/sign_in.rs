@@ -21,7 +21,7 @@ use crate::session::{Session, User};
 /// Maximum length of the address to which a user returns. It must fit into a cookie.
 const PAGE_BYTES_MAX: usize = 1_024;
 /// How long a user may take at the provider.
-const ATTEMPT_MAX: Duration = Duration::from_secs(600);
+const ATTEMPT_MAX: Duration = Duration::from_mins(10);
 /// The cookie with the id of a user.
 const USER: &str = "eunoe-user";
 /// The cookie with the state, the PKCE verifier and the page of an attempt, so that it costs the console no memory.

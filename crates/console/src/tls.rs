@@ -19,7 +19,7 @@ use tokio_rustls::server::TlsStream;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the files are used before they are read again, so that a renewal needs no restart.
-const RELOAD_INTERVAL: Duration = Duration::from_secs(60);
+const RELOAD_INTERVAL: Duration = Duration::from_mins(1);
 
 /// A listener whose handshakes run concurrently, so that a slow one delays no other.
 pub(crate) struct TlsListener<Inner: Listener> {

@@ -21,8 +21,8 @@ use crate::reply::Reply;
 use crate::sign_in::SignIn;
 
 /// How long the console keeps an erasure's ticket, which names the erased person.
-pub(crate) const TICKET_LIFETIME: Duration = Duration::from_secs(86_400);
-const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+pub(crate) const TICKET_LIFETIME: Duration = Duration::from_hours(24);
+const SWEEP_INTERVAL: Duration = Duration::from_mins(1);
 
 /// An erasure that was requested here, with the only copy of its ticket.
 #[derive(Clone)]

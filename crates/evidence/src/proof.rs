@@ -144,7 +144,7 @@ impl fmt::Display for Proof {
 
 /// Splits at the first empty line. The first part excludes its final newline.
 pub(crate) fn split_head(bytes: &[u8]) -> Option<(&str, &[u8])> {
-    let empty_line = bytes.windows(2).position(|two| two == b"\n\n")?;
+    let empty_line = bytes.array_windows().position(|two| two == b"\n\n")?;
     let head = std::str::from_utf8(&bytes[..empty_line]).ok()?;
     Some((head, &bytes[empty_line + 2..]))
 }

@@ -117,7 +117,7 @@ pub(super) fn refuse_private_conversation(line: &Map<String, Value>) -> Result<(
     let problem = "marks the conversation as private, but its visitor could read it: mark its turns with private, \
                    or remove the key";
     refuse(line, problem, |key, value| {
-        matches!(key.strip_prefix("is").unwrap_or(key), "private" | "internal") && is_set(value)
+        matches!(key.trim_prefix("is"), "private" | "internal") && is_set(value)
     })
 }
 
@@ -125,7 +125,7 @@ pub(super) fn refuse_private_conversation(line: &Map<String, Value>) -> Result<(
 fn marks_private(key: &str, value: &Value) -> bool {
     let is_private =
         |word: &str| is_note(word) || matches!(word, "private" | "internal" | "note" | "whisper");
-    match key.strip_prefix("is").unwrap_or(key) {
+    match key.trim_prefix("is") {
         "public" => !value.is_null() && !is_set(value),
         "type" | "kind" | "visibility" | "messagetype" | "parttype" => {
             value.as_str().is_some_and(|word| is_private(&simplified(word)))

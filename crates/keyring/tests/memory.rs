@@ -217,7 +217,7 @@ fn lookup_that_sees_the_next_epoch_waits_for_its_keys() {
     let timed_out = keyring.wait_for_replacement(&stale, Duration::ZERO);
     assert!(matches!(timed_out, Err(KeyringError::StaleRoot)));
     thread::scope(|scope| {
-        let waiting = scope.spawn(|| keyring.wait_for_replacement(&stale, Duration::from_secs(60)));
+        let waiting = scope.spawn(|| keyring.wait_for_replacement(&stale, Duration::from_mins(1)));
         assert_eq!(keyring.reconcile(rows).expect("reads"), Reconciled::Switched);
         let keys = waiting.join().expect("ends").expect("keys");
         assert!(keys.key(rows, person).expect("reads").is_some());
@@ -225,6 +225,6 @@ fn lookup_that_sees_the_next_epoch_waits_for_its_keys() {
     // A sealed keyring has no keys to wait for.
     let last = world.keyring.unsealed().expect("unsealed");
     world.keyring.seal();
-    let sealed = world.keyring.wait_for_replacement(&last, Duration::from_secs(60));
+    let sealed = world.keyring.wait_for_replacement(&last, Duration::from_mins(1));
     assert!(matches!(sealed, Err(KeyringError::Sealed)));
 }

@@ -172,7 +172,7 @@ async fn await_old_nodes(addresses: &[String]) -> Result<(), Failure> {
         let mut sockets = address.to_socket_addrs().into_iter().flatten();
         sockets.any(|socket| TcpStream::connect_timeout(&socket, CONNECT_TIMEOUT).is_ok())
     };
-    wait::until(Duration::from_secs(600), async || {
+    wait::until(Duration::from_mins(10), async || {
         let absent = addresses.iter().find(|address| !listens(address));
         Ok(absent.map_or(Poll::Done(()), |address| {
             Poll::Waiting(format!("{address} does not offer its share"))

@@ -24,7 +24,7 @@ const STEP_INTERVAL: Duration = Duration::from_millis(100);
 /// of work at a time.
 const ROWS: usize = 25;
 /// Interval between passes over a group.
-const PASS_INTERVAL: Duration = Duration::from_secs(60);
+const PASS_INTERVAL: Duration = Duration::from_mins(1);
 /// Interval between writes of the positions. Their loss only restarts the passes.
 const SAVE_INTERVAL: Duration = Duration::from_secs(10);
 

@@ -56,7 +56,7 @@ impl Default for RaftConfig {
             election_timeout_min: Duration::from_millis(1_500),
             election_timeout_max: Duration::from_millis(3_000),
             append_timeout: Duration::from_millis(1_500),
-            snapshot_timeout: Duration::from_secs(600),
+            snapshot_timeout: Duration::from_mins(10),
             proposals_in_flight_max: 4_096,
             proposal_bytes_in_flight_max: 64 << 20,
             snapshot_log_bytes: 64 << 20,

@@ -18,7 +18,7 @@ use crate::{
     TransportError,
 };
 
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Starts a node that is the only member and leader of a group, and accepts node 2 as a voter. Also returns
 /// its directory.

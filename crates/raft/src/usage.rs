@@ -62,7 +62,7 @@ mod tests {
         drop(first);
         assert!(!waiter.wait(Duration::from_millis(1)).await);
         drop(second);
-        assert!(waiter.wait(Duration::from_secs(60)).await);
-        assert!(waiter.wait(Duration::from_secs(60)).await);
+        assert!(waiter.wait(Duration::from_mins(1)).await);
+        assert!(waiter.wait(Duration::from_mins(1)).await);
     }
 }

@@ -22,7 +22,7 @@ use crate::delivery::{Attempt, Endpoint, persist};
 use crate::schedule::delays;
 
 const RETRY_MIN: Duration = Duration::from_millis(200);
-const RETRY_MAX: Duration = Duration::from_secs(60);
+const RETRY_MAX: Duration = Duration::from_mins(1);
 /// How often a tenant that does not exist yet is looked for.
 const TENANT_INTERVAL: Duration = Duration::from_secs(1);
 

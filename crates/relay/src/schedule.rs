@@ -11,7 +11,7 @@ use backon::{BackoffBuilder as _, ExponentialBackoff, ExponentialBuilder};
 use eunoe_client::accountability_types::Notification;
 
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
-const BACKOFF_MAX: Duration = Duration::from_secs(300);
+const BACKOFF_MAX: Duration = Duration::from_mins(5);
 const PAUSE_MIN: Duration = Duration::from_millis(25);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// Further failed notifications are retried in every round, slowed only by the pause.
@@ -159,7 +159,7 @@ impl Schedule {
 mod tests {
     use super::*;
 
-    const DAY: Duration = Duration::from_secs(86_400);
+    const DAY: Duration = Duration::from_hours(24);
 
     fn item(id: &str, handle: &str, linked: &[&str]) -> Notification {
         Notification {
@@ -233,7 +233,7 @@ mod tests {
 
     #[test]
     fn retry_after_pauses_all_requests_within_the_limits() {
-        let minute = Duration::from_secs(60);
+        let minute = Duration::from_mins(1);
         for (asked, expected) in [
             (Duration::ZERO, BACKOFF_MIN),
             (minute, minute),

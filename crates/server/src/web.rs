@@ -18,7 +18,7 @@ use crate::serve::client_limits;
 use crate::telemetry::Calls;
 
 /// How long a browser may cache a preflight response.
-const PREFLIGHT_MAX_AGE: Duration = Duration::from_secs(3_600);
+const PREFLIGHT_MAX_AGE: Duration = Duration::from_hours(1);
 /// Request headers that pages may send in addition to the CORS-safelisted ones.
 const ALLOWED_HEADERS: [HeaderName; 10] = [
     header::AUTHORIZATION,

@@ -114,10 +114,10 @@ impl KeyRefs {
         if owners > Self::OWNERS_MAX {
             return Err(KeyRefsError::Owners);
         }
-        let repeats = |pair: &[KeyRef]| {
-            pair[0].kind == pair[1].kind && (pair[0].kind != KeyKind::Subject || pair[0].kid == pair[1].kid)
+        let repeats = |[first, second]: &[KeyRef; 2]| {
+            first.kind == second.kind && (first.kind != KeyKind::Subject || first.kid == second.kid)
         };
-        if sorted.windows(2).any(repeats) {
+        if sorted.array_windows().any(repeats) {
             Err(KeyRefsError::Repeated)
         } else {
             Ok(())

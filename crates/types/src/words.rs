@@ -190,7 +190,7 @@ fn spelt(patterns: &[String], mut text: &[u8]) -> usize {
     let mut is_number = false;
     for (index, pattern) in patterns.iter().enumerate() {
         for byte in pattern.bytes().filter(|byte| *byte != b' ') {
-            match text.strip_prefix(b" ").unwrap_or(text).strip_prefix(&[byte]) {
+            match text.trim_prefix(b" ").strip_prefix(&[byte]) {
                 Some(rest) => text = rest,
                 None => return count,
             }

@@ -124,7 +124,7 @@ fn ticket_reference(ticket: &Ticket, kind: Kind) -> String {
     let reference = ticket.reference();
     let name = match kind {
         // The cluster prefixes a conversation's name with a zero byte.
-        Kind::Conv => reference.strip_prefix(b"\0").unwrap_or(reference),
+        Kind::Conv => reference.trim_prefix(b"\0"),
         Kind::Subject | Kind::Bucket | Kind::Tenant => reference,
     };
     String::from_utf8_lossy(name).into_owned()

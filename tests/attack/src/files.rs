@@ -95,7 +95,7 @@ fn add_state(evidence: &mut Evidence, id: GroupId, group: &Path, database: &Path
         copy(&group.join(FORMAT), &copied.join(FORMAT))?;
     }
     for file in files_below(database, DEPTH_MAX)? {
-        let relative = file.strip_prefix(database).unwrap_or(&file);
+        let relative = file.trim_prefix(database);
         copy(&file, &copied.join(STATE).join(relative))?;
     }
     let result = with_state(scratch.path(), id, |view| {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Longer than any step takes on a busy machine. Only a failing test reaches this timeout.
-pub const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
+pub const WAIT_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The interval between checks of the condition grows with the wait, because a check may start a process or open a
 /// TLS connection.

@@ -104,7 +104,7 @@ fn messages_expire_after_a_jump_of_the_clocks_is_confirmed() {
         let shop = Tenant::new(cluster, "shop");
         shop.run("retention put default --messages 2").await;
         let anna = shop.chat("anna").await;
-        cluster.world.jump_clocks(Duration::from_secs(5 * 86_400)).await;
+        cluster.world.jump_clocks(Duration::from_hours(5 * 24)).await;
         shop.assert_texts(&anna, &["help"]).await;
         let now_s = eunoe_cluster::env::now().0 / 1_000;
         shop.run(&format!("cluster clock confirm --now {now_s}")).await;

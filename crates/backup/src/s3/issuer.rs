@@ -13,9 +13,9 @@ use super::key_files::read_named;
 use super::request::{get, send, set_header};
 
 /// The lifetime assumed for credentials without a readable expiry time. It is the shortest that STS grants.
-const LIFETIME_DEFAULT: Duration = Duration::from_secs(15 * 60);
+const LIFETIME_DEFAULT: Duration = Duration::from_mins(15);
 /// The longest time for which credentials are used.
-const LIFETIME_MAX: Duration = Duration::from_secs(12 * 3_600);
+const LIFETIME_MAX: Duration = Duration::from_hours(12);
 
 /// An issuer, and what to present to it.
 #[derive(Clone, PartialEq, Eq)]

@@ -21,7 +21,7 @@ pub use credentials::S3Credentials;
 pub use key_files::{KeyFiles, KeyId, read_secret};
 
 /// Timeout for one request. Large files are sent in parts.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
 /// How long to keep retrying an unresponsive destination.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(90);
 const RETRIES: usize = 4;

@@ -48,7 +48,7 @@ impl Minio {
         };
         let started = Instant::now();
         while minio.request("GET", "", &[]).is_err() {
-            assert!(started.elapsed() < Duration::from_secs(60), "MinIO is not ready");
+            assert!(started.elapsed() < Duration::from_mins(1), "MinIO is not ready");
             std::thread::sleep(Duration::from_millis(100));
         }
         minio

@@ -35,7 +35,7 @@ impl Moto {
         let started = Instant::now();
         while TcpStream::connect(("127.0.0.1", port)).is_err() {
             assert!(
-                started.elapsed() < Duration::from_secs(60),
+                started.elapsed() < Duration::from_mins(1),
                 "moto is not listening"
             );
             std::thread::sleep(Duration::from_millis(50));

@@ -17,7 +17,7 @@ use super::AccessLedger;
 use crate::wire::timestamp;
 
 /// The shortest time between two marks that advance a run.
-const INTERVAL: Duration = Duration::from_secs(60);
+const INTERVAL: Duration = Duration::from_mins(1);
 /// An access gets its time shortly before it is in the buffer.
 const MARGIN_MS: u64 = 2_000;
 

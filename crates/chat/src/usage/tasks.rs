@@ -20,7 +20,7 @@ use crate::gate::growth::quota_left;
 /// How long a call waits for the measurement that it requested.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 /// The least and the most time between the leader's checks.
-const PAUSE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(86_400));
+const PAUSE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_hours(24));
 /// How often a node reports what it has admitted.
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 /// Records that are written concurrently.

@@ -12,7 +12,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 /// Longer than any step takes on a busy machine; only a failing test waits for it.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The fake node, which the script below runs in place of `eunoed`. Answers every probe with 200, unless its
 /// data directory contains a file named `broken`.

@@ -83,7 +83,7 @@ async fn a_refusal_after_a_lost_batch_has_an_unknown_outcome() {
 #[tokio::test]
 async fn a_delay_beyond_the_deadline_ends_the_append() {
     let (cluster, client) = start().await;
-    let delay = Some(Duration::from_secs(3_600));
+    let delay = Some(Duration::from_hours(1));
     let full = status(Code::ResourceExhausted, "QUOTA", "no_effect", delay);
     cluster.state.fault(Fault::Refuse(full));
     let error = client.append(message("a", "one")).await.err().unwrap();

@@ -201,7 +201,7 @@ async fn waiting_ends_at_or_after_the_requested_state() {
         .push_steps([to(subject(ErasureState::Rekeyed)), to(destroyed_except_node_3())]);
     let client = cluster.client().await;
     let wait = async |state, within| client.erasures().wait_for("e", state, within).await.unwrap();
-    let long = Duration::from_secs(3_600);
+    let long = Duration::from_hours(1);
     for (target_state, reached) in [
         (ErasureState::Fenced, "REKEYED"),
         (ErasureState::Destroyed, "DESTROYED"),
@@ -228,7 +228,7 @@ async fn a_timed_out_wait_returns_the_last_known_state() {
     };
     assert_eq!(erasure.missing_nodes, [2, 3]);
     let unknown = erasures
-        .wait_for("x", ErasureState::Destroyed, Duration::from_secs(60))
+        .wait_for("x", ErasureState::Destroyed, Duration::from_mins(1))
         .await;
     assert_eq!(unknown.err().unwrap().code, ErrorCode::NotFound);
 }
@@ -254,7 +254,7 @@ async fn cancel_is_retried_after_a_lost_response_and_ends_watches() {
         .push_steps([to(cancelled(&subject(ErasureState::Fenced)))]);
     let waited = client
         .erasures()
-        .wait_for("e", ErasureState::Destroyed, Duration::from_secs(60))
+        .wait_for("e", ErasureState::Destroyed, Duration::from_mins(1))
         .await;
     assert!(
         matches!(waited, Ok(Waited::Cancelled(_))),

@@ -9,7 +9,7 @@ use tonic::Code;
 use crate::support::feed::Step::{self, Break, Close, Fail, Message};
 use crate::support::{Cluster, status};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 async fn scripted(nodes: usize, scripts: Vec<Vec<Step>>) -> Cluster {
     let cluster = Cluster::start(nodes).await;
@@ -101,7 +101,7 @@ async fn an_error_or_a_cancellation_ends_only_its_subscription() {
 
 #[tokio::test]
 async fn a_subscription_is_given_up_if_the_wait_exceeds_the_timeout() {
-    let hour = Some(Duration::from_secs(3_600));
+    let hour = Some(Duration::from_hours(1));
     let full = status(Code::ResourceExhausted, "NODE_TAILS", "no_effect", hour);
     let cluster = scripted(1, vec![vec![Fail(full)]]).await;
     let mut feed = cluster.client().await.feed();

@@ -7,7 +7,7 @@ use eunoe_client::types::Ack;
 use eunoe_client::{ClientError, Outcome, StreamOptions, TailEvent, TailStart, input};
 use tonic::Code;
 
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Sends each (conversation, text) pair, and waits for all results.
 async fn send_all(cluster: &Cluster, window: usize, all: &[(&str, String)]) -> Vec<Result<Ack, ClientError>> {
@@ -56,7 +56,9 @@ async fn a_broken_stream_is_resent_in_order_without_duplicates() {
             .map(|(_, id)| stored.iter().position(|s| s == id).unwrap())
             .collect();
         assert!(
-            indexes.windows(2).all(|pair| pair[1] == pair[0] + 1),
+            indexes
+                .array_windows()
+                .all(|[first, second]| *second == first + 1),
             "{indexes:?}"
         );
     }

@@ -99,7 +99,7 @@ async fn a_server_retry_delay_is_honoured_or_the_call_fails() {
     assert_eq!(cluster.state.received_ids().len(), 2);
 
     // The requested delay exceeds the call's timeout, so the client does not retry.
-    cluster.state.fault(full(Duration::from_secs(3_600)));
+    cluster.state.fault(full(Duration::from_hours(1)));
     let error = client.append(message("c", "two")).await.err().unwrap();
     assert_eq!(
         (error.code, error.retry),

@@ -15,7 +15,7 @@ use crate::node_error::NodeError;
 /// How often a node checks whether there is a new export.
 const INTERVAL: Duration = Duration::from_secs(5);
 /// How often it looks for the same export again.
-const REPEAT_INTERVAL: Duration = Duration::from_secs(60);
+const REPEAT_INTERVAL: Duration = Duration::from_mins(1);
 /// The same while the export is missing. A file system's cache may hide a new one briefly.
 const MISSING_INTERVAL: Duration = Duration::from_secs(15);
 

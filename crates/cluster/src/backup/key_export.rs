@@ -23,7 +23,7 @@ const TURN: Duration = Duration::from_secs(10);
 /// Maximum time that the next re-key waits for an export.
 const EXPORT_WAIT_MAX: Duration = Duration::from_secs(30);
 /// Minimum interval between two such waits.
-const EXPORT_WAIT_INTERVAL: Duration = Duration::from_secs(300);
+const EXPORT_WAIT_INTERVAL: Duration = Duration::from_mins(5);
 /// The directory, within the data directory, for files that drills fetch.
 pub(super) const DRILL_DIR: &str = "drill";
 

@@ -56,7 +56,7 @@ pub use loading::SavedPart;
 /// A majority either responds promptly or does not exist.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time limit for building one group's snapshot, which hashes the whole state.
-const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(600);
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_mins(10);
 /// The largest backward clock step that backup timestamps compensate for.
 const CLOCK_BACK_MS_MAX: u64 = 60_000;
 /// Attempts to save the key trees. A new epoch may start during one attempt, but is unlikely to during all.

@@ -16,7 +16,7 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::groups::RemoteError;
 
 /// How long one replica may take to upload its part.
-pub(super) const UPLOAD_TIMEOUT: Duration = Duration::from_secs(12 * 3_600);
+pub(super) const UPLOAD_TIMEOUT: Duration = Duration::from_hours(12);
 
 impl Backups {
     /// Returns the groups that a backup set of data must have. It waits for a split, because a frozen state and a

@@ -7,9 +7,9 @@ use tokio::time::Instant;
 
 /// How long a node stays failed after its first relapse. Each further one doubles it.
 const PAUSE_MIN: Duration = Duration::from_secs(10);
-const PAUSE_MAX: Duration = Duration::from_secs(600);
+const PAUSE_MAX: Duration = Duration::from_mins(10);
 /// How long a destination that was full counts as short of room.
-const SHORT_OF_ROOM: Duration = Duration::from_secs(3_600);
+const SHORT_OF_ROOM: Duration = Duration::from_hours(1);
 
 /// The outcomes of this node's requests to its destination.
 #[derive(Default)]

@@ -30,7 +30,7 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// How long content keys may stay in memory after a fence. No caller receives them once the fence is applied.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the current root's share is read. An unreadable share counts as lost, and the root is reshared.
-const READ_INTERVAL: Duration = Duration::from_secs(60);
+const READ_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Returns the vault slot for this node's share of a root.
 pub fn slot_of(epoch: &EpochRow) -> Result<Slot, Fault> {

@@ -12,7 +12,7 @@ use crate::peer::calls::Peers;
 use crate::peer::outcome::{ChangeOutcome, ChangeRefusal, GroupChange};
 
 /// How long a learner may take to catch up before it is promoted to voter.
-const PROMOTE_TIMEOUT: Duration = Duration::from_secs(120);
+const PROMOTE_TIMEOUT: Duration = Duration::from_mins(2);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
 /// A change with no response after this time is retried.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(130);

@@ -16,7 +16,7 @@ use super::site::allowed;
 
 /// How often waiters recheck whether a site's legal basis has expired. Expiry does not modify the directory,
 /// so it triggers no notification.
-const RECHECK_INTERVAL: Duration = Duration::from_secs(60);
+const RECHECK_INTERVAL: Duration = Duration::from_mins(1);
 
 /// A condition to wait for.
 type Condition = Box<dyn Fn(&DirectoryState) -> bool + Send>;

@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     const DAY_MS: u64 = 24 * 3_600 * 1_000;
-    const PERIOD: Duration = Duration::from_secs(60);
+    const PERIOD: Duration = Duration::from_mins(1);
 
     fn at(time: TimeMs, instant: Instant) -> Now {
         Now { time, instant }

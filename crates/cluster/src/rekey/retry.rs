@@ -16,7 +16,7 @@ use crate::rekey::backoff::Backoff;
 /// How often to check for a change. Also the minimum backoff.
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The maximum backoff, even if the epoch period is longer.
-const BACKOFF_MAX: Duration = Duration::from_secs(600);
+const BACKOFF_MAX: Duration = Duration::from_mins(10);
 
 /// The conditions that determine whether enough vaults store their shares.
 #[derive(Default)]
@@ -122,7 +122,7 @@ mod tests {
 
     #[test]
     fn failed_attempts_back_off() {
-        let mut retries = RekeyRetries::new(Duration::from_secs(60));
+        let mut retries = RekeyRetries::new(Duration::from_mins(1));
         let started = Instant::now();
         retries.failed(started);
         let mut attempts = Vec::new();
@@ -134,10 +134,7 @@ mod tests {
             }
         }
         assert_eq!(attempts, [1, 3, 7, 15, 31, 63, 123, 183]);
-        assert_eq!(
-            RekeyRetries::new(Duration::from_secs(86_400)).max_delay,
-            BACKOFF_MAX
-        );
+        assert_eq!(RekeyRetries::new(Duration::from_hours(24)).max_delay, BACKOFF_MAX);
     }
 
     #[test]

@@ -15,7 +15,7 @@ use crate::visit::Visit;
 use crate::widgets::{Tone, aside, badge, card, code, table, text, time};
 
 /// How far back the page starts if it has no filter.
-const DEFAULT_PERIOD: Duration = Duration::from_secs(7 * 86_400);
+const DEFAULT_PERIOD: Duration = Duration::from_hours(7 * 24);
 /// A call searches a limited part of the events, and may find none. This limits the calls for one page.
 const CALLS_MAX: usize = 20;
 /// The digits of a hash that tell two callers apart.

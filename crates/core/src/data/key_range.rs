@@ -47,7 +47,7 @@ mod tests {
                 assert_eq!(ranges[0].0, [0]);
                 assert_eq!(ranges[ranges.len() - 1].1, [u8::MAX]);
                 assert!(ranges.iter().all(|(from, to)| from < to));
-                assert!(ranges.windows(2).all(|pair| pair[0].1 == pair[1].0));
+                assert!(ranges.array_windows().all(|[first, second]| first.1 == second.0));
             }
         }
     }

@@ -95,7 +95,7 @@ fn foreign_region(site: &Site, tables: &[&[(&str, &str)]], is_zone: fn(&str) -> 
 
 /// Whether `rest` is a lettered zone suffix: `a` (AWS) or `-a` (Google).
 fn is_letter(rest: &str) -> bool {
-    let letter = rest.strip_prefix('-').unwrap_or(rest);
+    let letter = rest.trim_prefix('-');
     letter.len() == 1 && letter.bytes().all(|byte| byte.is_ascii_lowercase())
 }
 

@@ -15,7 +15,7 @@ use super::answer::follow;
 use super::{Indexer, Replica};
 
 /// The time between rounds that no search has asked for. A conversation is read once for all its messages in between.
-const INTERVAL: Duration = Duration::from_secs(60);
+const INTERVAL: Duration = Duration::from_mins(1);
 /// The intervals after which tables that gave up entries may grow again, if a quarter of the memory is free.
 const GROWTH_INTERVALS: u32 = 60;
 /// The shortest pause between two turns.

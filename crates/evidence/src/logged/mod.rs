@@ -75,10 +75,7 @@ pub struct Logged<S> {
 impl<S: LoggedStatement> Logged<S> {
     /// Parses a statement without verifying it. A byte order mark and trailing white space are ignored.
     pub fn parse(bytes: &[u8]) -> Result<Self, LoggedError> {
-        let bytes = bytes
-            .strip_prefix(b"\xef\xbb\xbf")
-            .unwrap_or(bytes)
-            .trim_ascii_end();
+        let bytes = bytes.trim_prefix(b"\xef\xbb\xbf").trim_ascii_end();
         let object = Object::parse_within(bytes, LOGGED_BYTES_MAX)?;
         if object.text("format") != Ok(S::FORMAT) {
             return Err(LoggedError::Format(S::FORMAT));

@@ -249,8 +249,11 @@ fn check_order(entries: &[ReceiptEntry]) -> Result<(), ReceiptError> {
         return Err(ReceiptError::Count);
     }
     let index = |entry: &ReceiptEntry| entry.proof.index();
-    match entries.windows(2).find(|pair| index(&pair[0]) >= index(&pair[1])) {
-        Some(pair) => Err(ReceiptError::Order(index(&pair[1]))),
+    match entries
+        .array_windows()
+        .find(|[first, second]| index(first) >= index(second))
+    {
+        Some([_, second]) => Err(ReceiptError::Order(index(second))),
         None => Ok(()),
     }
 }

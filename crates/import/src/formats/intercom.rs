@@ -120,9 +120,7 @@ fn plain(text: &str) -> String {
 fn title(title: Option<&str>, subject: Option<&str>) -> String {
     let title = title.filter(|title| !title.is_empty());
     let mut title = title.map_or_else(|| plain(subject.unwrap_or_default()), str::to_owned);
-    while title.len() > limits::TITLE_BYTES_MAX {
-        title.pop();
-    }
+    title.truncate(title.floor_char_boundary(limits::TITLE_BYTES_MAX));
     title
 }
 

@@ -51,7 +51,7 @@ fn member(root: &Path, path: &Path) -> io::Result<Member> {
     if !resolved.starts_with(root) || !metadata.is_file() {
         return Err(io::Error::other("it is not a regular file inside the directory"));
     }
-    let name = path.strip_prefix(root).unwrap_or(path).to_string_lossy();
+    let name = path.trim_prefix(root).to_string_lossy();
     Ok(Member::new(
         &name,
         metadata.len(),

@@ -15,7 +15,7 @@ const GRACE: Duration = Duration::from_secs(3);
 /// How long a leader may be slow. Its groups still serve.
 const SLOW_MAX: Duration = Duration::from_secs(30);
 /// How long a node that could not lead well must be sound before it wants the group back.
-const REST: Duration = Duration::from_secs(60);
+const REST: Duration = Duration::from_mins(1);
 /// A leader keeps a group for this long before it offers it to a preferred node, and between two offers.
 const TENURE_MIN: Duration = Duration::from_secs(6);
 

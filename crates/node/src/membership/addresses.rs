@@ -20,7 +20,7 @@ use eunoe_types::{Fault, GroupId, NodeId};
 /// Interval between attempts to report.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// Longest interval between comparisons while there is nothing to report.
-const IDLE_INTERVAL: Duration = Duration::from_secs(60);
+const IDLE_INTERVAL: Duration = Duration::from_mins(1);
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum length of a stored address, in bytes.
 const ADDRESS_BYTES_MAX: usize = 256;

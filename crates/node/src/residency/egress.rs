@@ -16,7 +16,7 @@ use super::transfers::TransferPolicy;
 /// Delay before retrying a proposal.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// How often read counts are reported. Counts since the last report are lost if the process exits.
-const REPORT_INTERVAL: Duration = Duration::from_secs(600);
+const REPORT_INTERVAL: Duration = Duration::from_mins(10);
 
 /// Records the location of each of this node's sinks, then reports read counts for as long as the node runs.
 pub async fn report_egress(shared: Arc<NodeContext>, readers: TransferPolicy) -> Result<(), NodeError> {

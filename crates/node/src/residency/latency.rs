@@ -27,9 +27,9 @@ use tokio::time::{Instant, sleep};
 /// How often a node checks for something new to measure.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Interval between rounds over the same nodes.
-const ROUND_INTERVAL: Duration = Duration::from_secs(600);
+const ROUND_INTERVAL: Duration = Duration::from_mins(10);
 /// The interval if some nodes did not respond, the report was not committed, or a distance limit is set.
-const RETRY_INTERVAL: Duration = Duration::from_secs(60);
+const RETRY_INTERVAL: Duration = Duration::from_mins(1);
 /// The interval while a node has only recently appeared to be beyond the limit.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Consecutive rounds beyond the limit before a node is reported. A single round may be a latency spike.
@@ -44,10 +44,10 @@ const AGREEING: usize = 3;
 const ROWS: usize = 16;
 /// Minimum interval between reports of changed round-trip times, because network latency varies throughout
 /// the day.
-const CHANGE_REPORT_INTERVAL: Duration = Duration::from_secs(3_600);
+const CHANGE_REPORT_INTERVAL: Duration = Duration::from_hours(1);
 /// Interval after which an unchanged measurement is reported again. Verifiers of a report reject attestations
 /// that are two days old.
-const REPEAT_REPORT_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
+const REPEAT_REPORT_INTERVAL: Duration = Duration::from_hours(24);
 
 /// The coordinates of the nodes whose sites are recorded.
 type NodeLocations = BTreeMap<NodeId, Coordinates>;

@@ -411,7 +411,7 @@ mod tests {
 
     #[test]
     fn a_compaction_that_a_full_disk_has_started_stays_due_with_more_space() {
-        let mut compaction = ForcedCompaction::new(Duration::from_secs(3_600));
+        let mut compaction = ForcedCompaction::new(Duration::from_hours(1));
         compaction.needs_space = true;
         assert!(compaction.is_compaction_due(3, 0, Duration::ZERO));
         compaction.needs_space = false;
@@ -422,7 +422,7 @@ mod tests {
 
     #[test]
     fn compaction_after_a_start_or_a_snapshot_install_requires_a_new_round() {
-        let mut compaction = ForcedCompaction::new(Duration::from_secs(60));
+        let mut compaction = ForcedCompaction::new(Duration::from_mins(1));
         let owed = [0, 0, 2, 2].map(|installed| {
             compaction.record_compaction(installed);
             std::mem::take(&mut compaction.owes_round)
@@ -438,7 +438,7 @@ mod tests {
 
     #[test]
     fn batching_delay_shrinks_after_a_slow_compaction() {
-        let minute = Duration::from_secs(60);
+        let minute = Duration::from_mins(1);
         let mut compaction = ForcedCompaction::new(8 * minute);
         let mut batching_delay = |took| {
             compaction.took = Some(took);

@@ -15,7 +15,7 @@ use eunoe_types::{Fault, LogPosition};
 use tokio::time::{Instant, sleep, timeout};
 
 /// A compaction that takes longer is restarted, and what blocked it is logged.
-pub(super) const COMPACTION_MAX: Duration = Duration::from_secs(24 * 3_600);
+pub(super) const COMPACTION_MAX: Duration = Duration::from_hours(24);
 /// Initial timeout of a snapshot attempt, doubled on each retry.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Approximate bytes of state rewritten per step.
@@ -25,7 +25,7 @@ const STEP_SPACE_MAX: u64 = 1 << 30;
 /// The disk space that a rewrite may use up before it frees the tables that it has replaced.
 const RETAINED_BYTES_MAX: u64 = 4 * STEP_BYTES;
 /// How long old tables may take to be deleted, before the rewrite that needs their space starts again.
-const RENEWAL_TIMEOUT: Duration = Duration::from_secs(600);
+const RENEWAL_TIMEOUT: Duration = Duration::from_mins(10);
 /// Steps that are shorter than a snapshot share one, for at most this long.
 const RENEWAL_PAUSE_MAX: Duration = Duration::from_secs(1);
 

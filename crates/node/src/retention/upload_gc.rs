@@ -11,7 +11,7 @@ use eunoe_types::{ConversationId, TimeMs};
 use tokio::time::Instant;
 
 /// Interval between scans. The upload retention period is used instead if it is shorter.
-const SCAN_INTERVAL_MAX: Duration = Duration::from_secs(60);
+const SCAN_INTERVAL_MAX: Duration = Duration::from_mins(1);
 /// Number of uploads read per page.
 const PAGE: usize = 256;
 /// How long a `DropUpload` operation waits for queue capacity.

@@ -122,7 +122,7 @@ mod tests {
     use super::*;
     use crate::peers_test::single_node;
 
-    const TIMEOUT: Duration = Duration::from_secs(60);
+    const TIMEOUT: Duration = Duration::from_mins(1);
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn entries_after_a_snapshot_in_flight_are_kept() {

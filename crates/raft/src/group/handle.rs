@@ -21,7 +21,7 @@ use crate::usage::{UsageToken, UsageWaiter};
 use crate::{ReadError, watch};
 
 /// How long shutdown waits for work in progress, mainly a snapshot build.
-const SHUTDOWN_MAX: Duration = Duration::from_secs(60);
+const SHUTDOWN_MAX: Duration = Duration::from_mins(1);
 
 /// A Raft group on this node. Clones are cheap and refer to the same group.
 #[derive(Clone)]

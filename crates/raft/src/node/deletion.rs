@@ -8,7 +8,7 @@ use eunoe_types::{Fault, GroupId};
 use super::RaftNode;
 
 /// Interval between warnings while a stopped replica is in use.
-const REPORT_INTERVAL: Duration = Duration::from_secs(60);
+const REPORT_INTERVAL: Duration = Duration::from_mins(1);
 
 /// What the log has of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -159,7 +159,7 @@ mod tests {
     use crate::peers_test::single_node;
 
     const GROUP: GroupId = GroupId(1);
-    const TIMEOUT: Duration = Duration::from_secs(60);
+    const TIMEOUT: Duration = Duration::from_mins(1);
 
     #[test]
     fn the_replicas_of_a_default_cluster_have_different_thresholds() {

@@ -14,7 +14,7 @@ use eunoe_types::{Fault, GroupId};
 use super::row_cache::RowCache;
 
 /// How long to poll for exclusive access to a state that is constantly read, or for compactions to finish.
-const POLL_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_TIMEOUT: Duration = Duration::from_mins(1);
 /// Delay between polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 

@@ -14,7 +14,7 @@ const OTHER_BURST: u32 = 10_000;
 const PERIOD: Duration = Duration::from_secs(10);
 
 /// How long the event of a read also stands for its repetitions.
-const REPETITION: Duration = Duration::from_secs(3_600);
+const REPETITION: Duration = Duration::from_hours(1);
 const READS_MAX: usize = 1_024;
 
 /// Each kind of call has its own rate, so that a flood of visitors or completions hides no platform's export.
@@ -91,6 +91,6 @@ mod tests {
             allowance.is_new_read(&reader, [1; 32], start + Duration::from_secs(minute * 60))
         });
         assert_eq!(Vec::from_iter(minutes), [0, 60, 120]);
-        assert!(allowance.is_new_read(&reader, [2; 32], start + Duration::from_secs(150 * 60)));
+        assert!(allowance.is_new_read(&reader, [2; 32], start + Duration::from_mins(150)));
     }
 }

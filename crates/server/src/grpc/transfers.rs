@@ -14,7 +14,7 @@ use super::{auth, input, own};
 use crate::tls::ClientIdentity;
 
 /// How long a caller may be idle. An upload holds a permit that other callers need.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Receives an upload until it completes or the caller's token expires.
 pub(super) async fn upload(

@@ -23,7 +23,7 @@ const PATH_BYTES_MAX: usize = 200;
 
 /// Converts a request. Text that is empty is the empty message.
 pub(super) fn from_json(json: &[u8], descriptor: MessageDescriptor) -> ApiResult<Vec<u8>> {
-    let json = json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json);
+    let json = json.trim_prefix("\u{feff}".as_bytes());
     match json.trim_ascii_start().first() {
         None => return Ok(Vec::new()),
         Some(b'{') => check_shape(json)?,

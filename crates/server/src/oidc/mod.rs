@@ -32,7 +32,7 @@ pub use keys::{KeySetError, SkippedKey};
 /// fault, and operators need time to see the alarm and repair it before all callers are locked out. But if
 /// the file was deleted because a key was stolen, trust must still end. To end it immediately, write an empty
 /// key set.
-const STALE_KEYS_GRACE: Duration = Duration::from_secs(3_600);
+const STALE_KEYS_GRACE: Duration = Duration::from_hours(1);
 
 /// The issuer's keys cannot be used.
 #[derive(Debug, thiserror::Error)]

@@ -14,7 +14,7 @@ const BYTES_MAX: u64 = 256 << 10;
 const AUTHORITIES_BYTES_MAX: u64 = 1 << 20;
 const FETCH_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long fetched keys are used without asking the issuer again.
-const FETCH_INTERVAL: Duration = Duration::from_secs(60);
+const FETCH_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The bytes of a key set.
 pub(super) type KeyFile = Result<Vec<u8>, KeySetError>;

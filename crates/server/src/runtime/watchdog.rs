@@ -68,7 +68,7 @@ mod tests {
     fn dropping_it_releases_what_the_check_holds() {
         let is_hung = Arc::new(false);
         let held = Arc::clone(&is_hung);
-        drop(Watchdog::start(Duration::from_secs(3_600), move || *held, || {}).unwrap());
+        drop(Watchdog::start(Duration::from_hours(1), move || *held, || {}).unwrap());
         assert_eq!(Arc::strong_count(&is_hung), 1);
     }
 }

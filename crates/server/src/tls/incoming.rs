@@ -48,7 +48,7 @@ const REVOCATION_GRACE: Duration = Duration::from_secs(1);
 /// Backoff after `accept` fails, usually for lack of file descriptors.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// Minimum interval between log lines about connections closed at the per-address limit.
-const WARN_INTERVAL: Duration = Duration::from_secs(60);
+const WARN_INTERVAL: Duration = Duration::from_mins(1);
 
 /// A listener's limits on handshakes and connections.
 #[derive(Clone, Copy, Debug)]

@@ -13,7 +13,7 @@ use super::verifier::verify_server;
 
 /// Certificates of open connections are rechecked whenever the TLS material changes, and otherwise at this
 /// interval. An expired certificate can be served for up to this long.
-const CHECK_INTERVAL: Duration = Duration::from_secs(60);
+const CHECK_INTERVAL: Duration = Duration::from_mins(1);
 
 type Chain = Vec<CertificateDer<'static>>;
 

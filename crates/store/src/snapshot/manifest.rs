@@ -89,7 +89,10 @@ impl Manifest {
         let within_limits =
             self.files.len() <= FILES_MAX && encoded_bytes + self.meta.len() + 64 <= MANIFEST_BYTES_MAX;
         let names_are_plain = self.files.iter().all(|file| is_valid_name(&file.name));
-        let names_ascend = self.files.windows(2).all(|pair| pair[0].name < pair[1].name);
+        let names_ascend = self
+            .files
+            .array_windows()
+            .all(|[first, second]| first.name < second.name);
         match (within_limits, names_are_plain && names_ascend) {
             (true, true) => Ok(()),
             (false, _) => Err(SnapshotError::Refused("it has too many files")),

@@ -279,7 +279,7 @@ pub fn names(dir: &Path) -> Result<BTreeSet<String>, Fault> {
     let name = |path: &PathBuf| {
         let name = disk::name(path);
         let unfinished = name.strip_prefix(UNFINISHED);
-        let stripped = unfinished.map(|name| name.strip_prefix(OLD).unwrap_or(name));
+        let stripped = unfinished.map(|name| name.trim_prefix(OLD));
         stripped.unwrap_or(name).to_owned()
     };
     Ok(disk::list(dir)?.iter().map(name).collect())

@@ -133,7 +133,7 @@ fn ended(what: &'static str) -> VaultError {
 mod tests {
     use super::*;
 
-    const LONG: Duration = Duration::from_secs(60);
+    const LONG: Duration = Duration::from_mins(1);
 
     fn worker(timeout: Duration) -> Worker<u32> {
         Worker::start(timeout, "starting", || Ok(0)).expect("starts")

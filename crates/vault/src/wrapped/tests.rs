@@ -95,7 +95,7 @@ impl World {
             directory: tempfile::tempdir().expect("a directory"),
             keys: MemKeys::default(),
             now: Arc::new(AtomicU64::new(1000 * DAY)),
-            retention: Some(Duration::from_secs(86_400) * days),
+            retention: Some(Duration::from_hours(24) * days),
         }
     }
 

@@ -15,7 +15,7 @@ use super::{key_export, links, tolerance};
 /// Names a node's state.
 pub fn state_name(node: &Node) -> &'static str {
     let name = node.state().as_str_name();
-    name.strip_prefix("NODE_STATE_").unwrap_or(name)
+    name.trim_prefix("NODE_STATE_")
 }
 
 /// Names the reason for a suspension.

@@ -13,7 +13,7 @@ use crate::command::Command;
 use crate::output::{Failure, Output, message};
 
 const PURPOSE: &str = "support";
-const DESTRUCTION_TIMEOUT: Duration = Duration::from_secs(120);
+const DESTRUCTION_TIMEOUT: Duration = Duration::from_mins(2);
 
 type Reply = Result<Value, Failure>;
 

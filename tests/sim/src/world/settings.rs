@@ -110,7 +110,7 @@ pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId], moves: bool) -> Confi
         telemetry: TelemetryConfig {
             otlp: None,
             trace_sample_millionths: 0,
-            metrics_interval: Duration::from_secs(60),
+            metrics_interval: Duration::from_mins(1),
         },
         vault: VaultConfig::File,
         audit: AuditConfig::default(),

@@ -120,7 +120,7 @@ async fn hold_and_release(dpo: &Client, subject: &str, note: String) {
     let place = PlaceHoldRequest {
         target: Some(place_hold_request::Target::Subject(subject.into())),
         ground: HoldGround::LegalClaims.into(),
-        review_time: Some((SystemTime::now() + Duration::from_secs(30 * 86_400)).into()),
+        review_time: Some((SystemTime::now() + Duration::from_hours(30 * 24)).into()),
         note,
         ..PlaceHoldRequest::default()
     };

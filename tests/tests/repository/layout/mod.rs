@@ -35,7 +35,7 @@ fn crossing_cycles(src: &Path) -> String {
     let roots = roots.iter().filter(|root| root.exists());
     let imports: imports::Imports = roots.flat_map(|root| imports::of_crate(root)).collect();
     let graph = DiGraphMap::<_, ()>::from_edges(imports.keys().map(|(from, to)| (from, to)));
-    let short = |file: &Path| file.strip_prefix(src).unwrap_or(file).display().to_string();
+    let short = |file: &Path| file.trim_prefix(src).display().to_string();
     let mut report = String::new();
     for cycle in tarjan_scc(&graph) {
         if BTreeSet::from_iter(cycle.iter().map(|file| capability(src, file))).len() > 1 {

@@ -16,7 +16,7 @@ const ROUNDS: Duration = Duration::from_secs(25);
 
 async fn let_five_days_pass(shop: &Tenant<'_>) {
     let world = &shop.cluster.world;
-    world.jump_clocks(Duration::from_secs(5 * 86_400)).await;
+    world.jump_clocks(Duration::from_hours(5 * 24)).await;
     let now_s = eunoe_cluster::env::now().0 / 1_000;
     shop.run(&format!("cluster clock confirm --now {now_s}")).await;
     world.advance(ROUNDS).await;

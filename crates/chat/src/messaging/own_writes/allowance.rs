@@ -12,8 +12,8 @@ use tokio::time::Instant;
 
 /// The people whom a node remembers. One who is displaced starts again with full allowances.
 const PEOPLE_MAX: usize = 100_000;
-const MINUTE: Duration = Duration::from_secs(60);
-const DAY: Duration = Duration::from_secs(86_400);
+const MINUTE: Duration = Duration::from_mins(1);
+const DAY: Duration = Duration::from_hours(24);
 /// An agent serves many visitors.
 const AGENT_FACTOR: u64 = 10;
 

@@ -22,7 +22,7 @@ use crate::commands::setup::restore::Plan;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long a step waits for a node that has just been started.
-const START_TIMEOUT: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_mins(1);
 /// A cluster has at most 64 data groups, and they never merge.
 const SPLITS_MAX: usize = 63;
 

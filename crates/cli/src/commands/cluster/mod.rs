@@ -221,7 +221,7 @@ pub(crate) struct AddArgs {
 
 /// The longest time that a node spends on a membership change. A joining node must receive all data, and a
 /// leaving node waits for a new root.
-const CHANGE_TIMEOUT: Duration = Duration::from_secs(240);
+const CHANGE_TIMEOUT: Duration = Duration::from_mins(4);
 
 /// Returns the timeout for commands that take longer than usual.
 fn timeout_for(command: &ClusterCommand) -> Option<Duration> {

@@ -153,7 +153,7 @@ mod tests {
         TokenArgs {
             subject: subject.map(str::to_owned),
             agent: None,
-            ttl: Duration::from_secs(600),
+            ttl: Duration::from_mins(10),
         }
     }
 

@@ -174,7 +174,7 @@ mod tests {
         assert!(process.is_alive());
         process.signal(Signal::TERM).unwrap();
         // The process is a zombie that still holds its pid, and it counts as exited.
-        let left = wait_for_exit(vec![(1, process.clone())], Duration::from_secs(60)).await;
+        let left = wait_for_exit(vec![(1, process.clone())], Duration::from_mins(1)).await;
         assert_eq!(left, []);
         child.wait().unwrap();
         assert!(!process.is_alive());

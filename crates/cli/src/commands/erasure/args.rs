@@ -239,7 +239,7 @@ mod tests {
         };
         assert_eq!(
             (options.wait, options.reason, options.urgent, options.timeout),
-            (None, None, false, Duration::from_secs(900))
+            (None, None, false, Duration::from_mins(15))
         );
     }
 

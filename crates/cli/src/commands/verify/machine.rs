@@ -23,7 +23,7 @@ const ISSUER: &str = "https://accounts.google.com";
 /// A shorter nonce could be guessed, or could have been used before.
 const NONCE_CHARS_MIN: usize = 16;
 /// An older token was not issued for this challenge.
-const AGE_MAX: Duration = Duration::from_secs(600);
+const AGE_MAX: Duration = Duration::from_mins(10);
 
 /// `eunoe verify machine`
 #[derive(Args)]

@@ -159,6 +159,6 @@ fn connection_count_is_limited() {
     let error = late.read(&mut [0; 1]).unwrap_err();
     assert_eq!(error.kind(), ErrorKind::WouldBlock);
     idle.pop();
-    late.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+    late.set_read_timeout(Some(Duration::from_mins(1))).unwrap();
     assert_eq!(HttpResponse::read(late).status, 200);
 }

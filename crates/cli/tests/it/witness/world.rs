@@ -16,7 +16,7 @@ use serde_json::Value;
 pub(crate) const ORIGIN: &str = "eunoe/0001";
 pub(crate) const NAME: &str = "witness.example/w1";
 /// Longer than any step takes on a busy machine; only a failing test waits for it.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// An in-memory log. Logs on different branches share a name and key, and have different leaves from
 /// `fork_at` on.

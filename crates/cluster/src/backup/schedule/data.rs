@@ -24,7 +24,7 @@ const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 /// The assumed speed of a whole group's upload, in bytes per millisecond.
 const BYTES_PER_MS: u64 = 50_000;
 /// A replica gets this long for its part, and the time for all of it at a fiftieth of that speed.
-const PART_TIMEOUT: Duration = Duration::from_secs(600);
+const PART_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// A set that is being written.
 struct Attempt {

@@ -137,7 +137,7 @@ impl Sharing {
     /// is a majority, so that two disjoint groups cannot both reconstruct the root.
     pub(crate) fn is_valid(&self) -> bool {
         let count = self.holders.len();
-        let ordered = self.holders.windows(2).all(|pair| pair[0] < pair[1]);
+        let ordered = self.holders.array_windows().all(|[first, second]| first < second);
         let threshold = usize::from(self.threshold);
         ordered
             && (1..=limits::ROOT_HOLDERS_MAX).contains(&count)

@@ -83,12 +83,10 @@ proptest! {
                 continue;
             };
             // By design, a person who is followed by their conversation gets no key if that gets none.
-            let is_refused_pair = |(pair, outcome): (&[NewKey<'_>], &KeyOutcome)| {
-                pair[1].parent == Some(pair[0].kid)
-                    && pair[1].kind == KeyKind::Conv.tag()
+            let is_refused_pair = |([parent, child], outcome): (&[NewKey<'_>; 2], &KeyOutcome)| { child.parent == Some(parent.kid) && child.kind == KeyKind::Conv.tag()
                     && *outcome != KeyOutcome::Created
             };
-            if keys.windows(2).zip(&outcomes).any(is_refused_pair) {
+            if keys.array_windows().zip(&outcomes).any(is_refused_pair) {
                 continue;
             }
             let single_key_command = |key: &NewKey<'static>| Command::CreateKeys { time: *time, keys: vec![key.clone()] };

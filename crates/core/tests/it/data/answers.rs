@@ -230,7 +230,7 @@ impl Check for Exchanges {
     fn check<Q: Query>(&mut self, query: Q) {
         let sent = query.to_bytes();
         // Earlier releases send a query of the index without the query for its status.
-        let released = sent.strip_prefix(&IndexStatus.to_bytes()[..]).unwrap_or(&sent);
+        let released = sent.trim_prefix(&IndexStatus.to_bytes()[..]);
         self.1.extend(released);
         self.1
             .extend(data::answer(&self.0, released).expect("the state is sound"));

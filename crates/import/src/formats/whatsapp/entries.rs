@@ -91,7 +91,10 @@ impl<'a> Entries<'a> {
             let messages = self.all.iter().filter(|entry| entry.author.is_some());
             let times = Vec::from_iter(messages.map(|entry| entry.at(*order)));
             times.iter().filter(|time| time.is_none()).count()
-                + times.windows(2).filter(|pair| pair[1] < pair[0]).count()
+                + times
+                    .array_windows()
+                    .filter(|[first, second]| second < first)
+                    .count()
         };
         [DateOrder::Dmy, DateOrder::Mdy]
             .into_iter()

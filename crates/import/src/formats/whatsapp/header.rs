@@ -51,8 +51,7 @@ impl Frame {
             (Self::Space, None) => (line, " "),
             (Self::Brackets, None) | (Self::Dash | Self::Colon | Self::Space, Some(_)) => ("", " "),
         };
-        let end = (0..=TIME_BYTES_MAX.min(line.len())).rfind(|end| line.is_char_boundary(*end));
-        let found = line[..end.unwrap_or(0)].match_indices(separator);
+        let found = line[..line.floor_char_boundary(TIME_BYTES_MAX)].match_indices(separator);
         found
             .take(if self == Self::Space { usize::MAX } else { 1 })
             .map(move |(at, _)| (&line[..at], &line[at + separator.len()..]))
@@ -150,6 +149,6 @@ impl<'a> Header<'a> {
         let name = name.trim().trim_start_matches("~ ");
         let is_name = (1..=limits::REFERENCE_BYTES_MAX).contains(&name.len());
         (is_name && !is_quoting && !is_time && !text.starts_with("//"))
-            .then(|| (name.to_owned(), text.strip_prefix(' ').unwrap_or(text)))
+            .then(|| (name.to_owned(), text.trim_prefix(' ')))
     }
 }

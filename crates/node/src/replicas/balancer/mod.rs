@@ -29,7 +29,7 @@ use voters::Swaps;
 /// How often the nodes are surveyed.
 const INTERVAL: Duration = Duration::from_secs(1);
 /// How often the groups' sizes are read.
-const SIZE_INTERVAL: Duration = Duration::from_secs(60);
+const SIZE_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Balances whenever this node leads the control group, until it stops.
 pub(crate) async fn balance(shared: Arc<NodeContext>) -> Result<(), NodeError> {

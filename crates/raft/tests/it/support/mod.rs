@@ -26,7 +26,7 @@ use net::{Link, Net};
 
 pub(crate) const GROUP: GroupId = GroupId(1);
 /// Long enough for the slowest machine. Only a failing test waits this long.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const TIMEOUT: Duration = Duration::from_mins(1);
 const POLL: Duration = Duration::from_millis(10);
 
 /// Returns timeouts that keep leaders stable on a busy machine.

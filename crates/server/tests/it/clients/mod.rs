@@ -397,7 +397,7 @@ async fn certificate_expiry_is_reported_in_seconds() {
     node.issued = authority.renew(&node, 2100);
     let material = node.material(&authority);
     // 2100-01-01T00:00:00Z.
-    let end = SystemTime::UNIX_EPOCH + Duration::from_secs(4_102_444_800);
+    let end = SystemTime::UNIX_EPOCH + Duration::from_hours(1_139_568);
     assert_eq!(material.seconds_left(end - Duration::from_secs(90)), 90.0);
     assert_eq!(material.seconds_left(end + Duration::from_secs(5)), -5.0);
 }

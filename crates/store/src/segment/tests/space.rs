@@ -149,7 +149,7 @@ fn preparation_stops_pausing_once_the_segment_is_needed() {
     let shared = &log.handle.shared;
     assert!(shared.pause_preparation(std::time::Duration::ZERO));
     thread::scope(|scope| {
-        let pause = scope.spawn(|| shared.pause_preparation(std::time::Duration::from_secs(3_600)));
+        let pause = scope.spawn(|| shared.pause_preparation(std::time::Duration::from_hours(1)));
         append(&log, A, 0..=0, 300 << 10);
         assert!(!pause.join().unwrap());
     });

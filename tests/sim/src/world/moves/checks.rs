@@ -79,7 +79,10 @@ impl World {
         }
         let mut shards = Vec::from_iter(checks.shards.values());
         shards.sort_unstable();
-        if shards.windows(2).any(|pair| pair[0].last() >= pair[1].first()) {
+        if shards
+            .array_windows()
+            .any(|[first, second]| first.last() >= second.first())
+        {
             self.violations
                 .insert("a shard has two groups that accept writes".to_owned());
         }

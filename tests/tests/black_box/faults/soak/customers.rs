@@ -32,7 +32,7 @@ const NOTICE: &str = "chat";
 /// Attempts at one export.
 const EXPORTS_MAX: usize = 5;
 /// Time until the review of a hold.
-const REVIEW_IN: Duration = Duration::from_secs(30 * 86_400);
+const REVIEW_IN: Duration = Duration::from_hours(30 * 24);
 /// Each customer's messages, with their purposes.
 const MESSAGES: [(&str, &str); 2] = [(PURPOSE, "help"), (MARKETING, "offer")];
 

@@ -57,10 +57,10 @@ const WARM_UP: u64 = 3_000;
 /// How long the load runs at full speed to measure the throughput. It then runs at half that rate.
 const CALIBRATION_TIME: Duration = Duration::from_secs(5);
 /// In a run of this length, every event must occur at least once.
-const FULL_COVERAGE_TIME: Duration = Duration::from_secs(30 * 60);
+const FULL_COVERAGE_TIME: Duration = Duration::from_mins(30);
 /// Timeout for a round or for the final check, far above their duration on any machine. Their steps have
 /// their own timeouts; this one catches any that has none.
-const HANG_TIMEOUT: Duration = Duration::from_secs(45 * 60);
+const HANG_TIMEOUT: Duration = Duration::from_mins(45);
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]

@@ -55,7 +55,7 @@ fn events(pieces: BoxStream<'static, Bytes>) -> Messages {
     let parsed = stream::unfold(Some((pieces, BytesMut::new())), async |state| {
         let (mut pieces, mut buffer) = state?;
         let end = loop {
-            match buffer.windows(2).position(|pair| pair == b"\n\n") {
+            match buffer.array_windows().position(|pair| pair == b"\n\n") {
                 Some(end) => break end + 2,
                 None => buffer.extend(pieces.next().await.expect("a last event")),
             }

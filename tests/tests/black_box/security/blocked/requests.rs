@@ -8,7 +8,7 @@ use prost_reflect::{
 
 use super::person::{Canary, Person};
 
-const DAY: Duration = Duration::from_secs(86_400);
+const DAY: Duration = Duration::from_hours(24);
 
 /// The value of a field, whatever its type.
 #[derive(Clone)]

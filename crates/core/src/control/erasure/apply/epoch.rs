@@ -292,7 +292,11 @@ pub(crate) fn share(txn: &mut Txn<'_>, new: &ShareEpoch) -> Result<Answer, Fault
         None => {}
     }
     let is_holder = |node| root.sharing.holders.contains(node);
-    let ordered = new.commitments.stored_by.windows(2).all(|pair| pair[0] < pair[1]);
+    let ordered = new
+        .commitments
+        .stored_by
+        .array_windows()
+        .all(|[first, second]| first < second);
     if new.commitments.sub_keys.len() != root.sharing.sub_keys()
         || !ordered
         || !new.commitments.stored_by.iter().all(is_holder)
