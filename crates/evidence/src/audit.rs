@@ -137,6 +137,8 @@ impl AuditedLog {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use eunoe_merkle::Frontier;
 
     use super::*;
@@ -183,10 +185,7 @@ mod tests {
             content[31] ^= 1;
             assert_eq!(log.check(&tile, &content), Err(LogError::Tile(tile)));
             content.pop();
-            assert!(matches!(
-                log.check(&tile, &content),
-                Err(LogError::Content { .. })
-            ));
+            assert_matches!(log.check(&tile, &content), Err(LogError::Content { .. }));
             tiles += 1;
         }
         assert_eq!(tiles, 4);
@@ -206,14 +205,11 @@ mod tests {
                 bytes[2] ^= 1;
             }
         };
-        assert!(matches!(
-            audited(brace).err(),
-            Some(LogError::Entry { index: 256, .. })
-        ));
+        assert_matches!(audited(brace).err(), Some(LogError::Entry { index: 256, .. }));
         let cut = |_: &TileId, bytes: &mut Vec<u8>| {
             bytes.pop();
         };
-        assert!(matches!(audited(cut).err(), Some(LogError::Content { .. })));
+        assert_matches!(audited(cut).err(), Some(LogError::Content { .. }));
         let checkpoint = checkpoint();
         let mut audit = LogAudit::new(&checkpoint);
         audit.add(&bundle(&audit.wanted().unwrap())).unwrap();

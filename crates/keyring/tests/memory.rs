@@ -3,6 +3,7 @@
 #[path = "it/support/mod.rs"]
 mod support;
 
+use std::assert_matches;
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
 use std::time::Duration;
@@ -210,10 +211,7 @@ fn lookup_that_sees_the_next_epoch_waits_for_its_keys() {
     let keyring = &world.keyring;
     let rows = &world.cluster.rows;
     let person = world.people[0];
-    assert!(matches!(
-        stale.key(rows, world.people[1]),
-        Err(KeyringError::StaleRoot)
-    ));
+    assert_matches!(stale.key(rows, world.people[1]), Err(KeyringError::StaleRoot));
     let timed_out = keyring.wait_for_replacement(&stale, Duration::ZERO);
     assert!(matches!(timed_out, Err(KeyringError::StaleRoot)));
     thread::scope(|scope| {

@@ -181,6 +181,7 @@ fn describe(error: &Error) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::io::Write as _;
     use std::net::TcpListener;
     use std::thread;
@@ -240,8 +241,8 @@ mod tests {
     #[test]
     fn a_failure_does_not_quote_the_url() {
         let (answer, _) = exchange("/hook?key=hidden is unknown\r\n\r\n");
-        assert!(
-            matches!(&answer, Answer::Failed(cause) if !cause.contains("hidden")),
+        assert_matches!(
+            &answer, Answer::Failed(cause) if !cause.contains("hidden"),
             "{answer:?}"
         );
     }

@@ -257,6 +257,8 @@ fn block_in(text: &[u8], line: usize) -> Option<(Block<'_>, usize)> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn block(label: &str, body: &str) -> String {
@@ -309,12 +311,12 @@ mod tests {
         ] {
             let (pem, skipped) = read(certificates(format!("{good}{other}{good}").as_bytes()));
             assert_eq!(pem, good.repeat(2));
-            assert!(
-                matches!(&skipped[..], [only] if only.starts_with(expected)),
+            assert_matches!(
+                &skipped[..], [only] if only.starts_with(expected),
                 "{skipped:?}"
             );
             let alone = certificates(other.as_bytes()).err();
-            assert!(matches!(alone, Some(PemError::Unusable(_))), "{other}");
+            assert_matches!(alone, Some(PemError::Unusable(_)), "{other}");
         }
     }
 

@@ -45,6 +45,8 @@ pub(crate) fn problem(error: &VaultError) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn read(content: &[u8]) -> Result<SecretBytes, VaultError> {
@@ -80,10 +82,10 @@ mod tests {
             &large,
         ] {
             let error = read(content).expect_err("the content is invalid");
-            assert!(matches!(error, VaultError::BadFile { .. }), "{error}");
+            assert_matches!(error, VaultError::BadFile { .. }, "{error}");
             assert!(!format!("{error} {error:?}").contains("s3cr"));
         }
         let missing = read_line(Path::new("/nowhere"), "the PIN file");
-        assert!(matches!(missing, Err(VaultError::Io { .. })));
+        assert_matches!(missing, Err(VaultError::Io { .. }));
     }
 }

@@ -1,6 +1,7 @@
 //! Backup sets in a bucket on moto, an S3-compatible server that stops with the test. This tests the requests
 //! made to S3, not its durability.
 
+use std::assert_matches;
 use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -86,5 +87,5 @@ async fn backup_set_round_trips_through_s3_and_a_missing_bucket_fails() {
     }
     let nowhere = Destination::open(&moto.location("missing", ""), REALM).unwrap();
     let refused = nowhere.write(header, &sources, &|_| {}).await;
-    assert!(matches!(refused, Err(BackupError::Destination(_))));
+    assert_matches!(refused, Err(BackupError::Destination(_)));
 }

@@ -1,5 +1,6 @@
 //! A backup set is either fetched exactly as it was written, or rejected.
 
+use std::assert_matches;
 use std::fs;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -182,25 +183,21 @@ async fn a_changed_truncated_or_lost_file_is_damage() {
         let mut bad = good.clone();
         bad[good.len() / 2] ^= 1;
         fs::write(path, bad).unwrap();
-        assert!(
-            matches!(world.fetch().await, Err(BackupError::Refused(_))),
-            "{path:?}"
-        );
+        assert_matches!(world.fetch().await, Err(BackupError::Refused(_)), "{path:?}");
         for length in [good.len() - 1, 0] {
             fs::write(path, &good[..length]).unwrap();
             let fetched = world.fetch().await;
-            assert!(
-                matches!(
-                    fetched,
-                    Err(BackupError::Refused("one of its files is truncated"))
-                ),
+            assert_matches!(
+                fetched,
+                Err(BackupError::Refused("one of its files is truncated")),
                 "{path:?}"
             );
         }
         fs::remove_file(path).unwrap();
         let fetched = world.fetch().await;
-        assert!(
-            matches!(fetched, Err(BackupError::Refused("one of its files is missing"))),
+        assert_matches!(
+            fetched,
+            Err(BackupError::Refused("one of its files is missing")),
             "{path:?}"
         );
         fs::write(path, good).unwrap();
@@ -212,7 +209,7 @@ async fn a_changed_truncated_or_lost_file_is_damage() {
     let back = world.dir.path().join("back");
     fs::remove_dir_all(world.destination_dir()).unwrap();
     let fetched = world.destination().fetch(&set, &back, &|_| {}).await;
-    assert!(matches!(fetched, Err(BackupError::Destination(_))));
+    assert_matches!(fetched, Err(BackupError::Destination(_)));
 }
 
 #[tokio::test]
@@ -222,7 +219,7 @@ async fn file_corrupted_before_upload_yields_no_backup_set() {
     let mut bytes = fs::read(&path).unwrap();
     bytes[0] ^= 1;
     fs::write(&path, bytes).unwrap();
-    assert!(matches!(world.write(1_000).await, Err(BackupError::Fault(_))));
+    assert_matches!(world.write(1_000).await, Err(BackupError::Fault(_)));
     let found = world.destination().list(BackupSetKind::Data).await.unwrap();
     assert!(found.iter().all(|set| set.manifest.is_none()));
 }

@@ -1,5 +1,6 @@
 //! Certificates and tokens: what the client presents to a node, and how it reloads changed files.
 
+use std::assert_matches;
 use std::fs;
 use std::ops::Range;
 use std::time::Duration;
@@ -264,8 +265,8 @@ async fn joined_files_are_read_whole_and_ignored_parts_are_reported() {
     let key = joined(both.clone(), other.certificate.unwrap().key);
     context.certificate = Some(ClientCertificate { cert: both, key });
     let warnings = context.warnings();
-    assert!(
-        matches!(&warnings[..], [only] if only.ends_with("has a second private key")),
+    assert_matches!(
+        &warnings[..], [only] if only.ends_with("has a second private key"),
         "{warnings:?}"
     );
     let client = Client::connect(context).await.unwrap();

@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::*;
 
 /// Reads a `[backup]` table whose `[backup.s3]` has these lines.
@@ -56,7 +58,7 @@ fn the_secret_of_a_bucket_is_checked_on_request_and_never_shown() {
 fn uploads_have_checksums_by_default() {
     for (line, expected) in [("", true), ("upload_checksums = false", false)] {
         let config = read("fr/par/par9", &format!("region = 'eu-west-3'\n{line}")).unwrap();
-        assert!(matches!(config.location(), DestinationLocation::S3(s3) if s3.upload_checksums == expected));
+        assert_matches!(config.location(), DestinationLocation::S3(s3) if s3.upload_checksums == expected);
     }
 }
 

@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::permits::CallLimits;
 use super::*;
 
@@ -232,10 +234,10 @@ fn unknown_missing_and_mistyped_fields_are_refused_with_their_line() {
     assert!(error("admin = ", "admni = ").contains("unknown field `admni`"));
     assert!(error("admin = \"127.0.0.1:7003\"", "").contains("missing field `admin`"));
     assert!(error("data_groups = 4", "data_groups = \"four\"").starts_with("line 6: invalid type"));
-    assert!(matches!(
+    assert_matches!(
         Config::parse("node_id = "),
         Err(ConfigError::Syntax { line: 1, .. })
-    ));
+    );
 }
 
 #[test]
@@ -294,10 +296,7 @@ fn a_backup_goes_to_a_directory_or_to_a_bucket() {
         .unwrap();
     assert_eq!(directory.target, BackupTarget::Directory("/mnt/backup".into()));
     let s3 = with(&format!("{site}{bucket}")).unwrap().backup.unwrap();
-    assert!(matches!(
-        s3.target,
-        BackupTarget::S3(S3Config { access_key: None, .. })
-    ));
+    assert_matches!(s3.target, BackupTarget::S3(S3Config { access_key: None, .. }));
     for (table, expected) in [
         (site.to_owned(), "backup must have either directory or s3"),
         (

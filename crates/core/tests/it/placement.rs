@@ -1,5 +1,7 @@
 //! Table-driven tests of which sites are allowed on which day.
 
+use std::assert_matches;
+
 use eunoe_core::placement::{
     Adequacy, Country, Policy, Rule, SITE_BYTES_MAX, Site, SiteError, end, is_covered, verdict,
 };
@@ -350,7 +352,7 @@ fn a_refusal_names_site_country_policy_and_rule() {
         verdict(policy, &site, TODAY).expect_err("the site is rejected")
     };
     let former_member = refusal(Policy::Eu27, "gb/lon/lon1");
-    assert!(matches!(former_member.rule, Rule::NoLonger { since } if since.day() == D2021));
+    assert_matches!(former_member.rule, Rule::NoLonger { since } if since.day() == D2021);
     for (refusal, expected) in [
         (
             former_member,

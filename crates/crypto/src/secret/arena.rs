@@ -269,6 +269,8 @@ impl Drop for Chunk {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn key(byte: u8) -> SecretKey {
@@ -305,7 +307,7 @@ mod tests {
         let other_key = other.store(&key(3)).expect("the arena has capacity");
         assert_eq!((arena.held(), one.held(), other.held()), (0, 2, 1));
         assert_eq!(arena.used(), 3);
-        assert!(matches!(one.store(&key(4)), Err(ArenaError::Full)));
+        assert_matches!(one.store(&key(4)), Err(ArenaError::Full));
         drop(held);
         assert_eq!((one.held(), other.held(), arena.used()), (0, 1, 1));
         drop(other_key);
@@ -316,7 +318,7 @@ mod tests {
     fn full_arena_returns_an_error() {
         let arena = KeyArena::new(Locking::BestEffort, 1).expect("memory");
         let held = arena.store(&key(1)).expect("the arena has capacity");
-        assert!(matches!(arena.store(&key(2)), Err(ArenaError::Full)));
+        assert_matches!(arena.store(&key(2)), Err(ArenaError::Full));
         drop(held);
         assert!(arena.store(&key(2)).is_ok());
     }

@@ -1,6 +1,8 @@
 //! A node is admitted with approvals from a majority of the others. A report lists the approvers, and is
 //! valid only if there are enough.
 
+use std::assert_matches;
+
 use eunoe_evidence::{
     APPROVAL_VALIDITY_MS, Approvals, AttestationError, Contradiction, Problem, ResidencyError,
 };
@@ -102,8 +104,8 @@ fn too_few_approvals_fail_the_report() {
         let error = refusal(later_entries);
         assert_eq!(error.clause(), "verdicts", "{name}");
         let expected = Contradiction::NotJudged(4);
-        assert!(
-            matches!(error, ResidencyError::Contradiction { error, .. } if error == expected),
+        assert_matches!(
+            error, ResidencyError::Contradiction { error, .. } if error == expected,
             "{name}"
         );
     }

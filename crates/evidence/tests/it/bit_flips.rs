@@ -1,6 +1,7 @@
 //! Each bit of a verifier's input either affects the result or is in an ignored line (README, *What a flipped
 //! bit does*).
 
+use std::assert_matches;
 use std::ops::Range;
 
 use eunoe_evidence::{
@@ -107,7 +108,7 @@ fn every_bit_of_a_leaf_counts() {
     let proof = proof();
     for (bit, flipped) in flips(&leaf(INDEX)) {
         let verdict = proof.verify(&policy, &flipped);
-        assert!(matches!(verdict, Err(Unproved::Inclusion(_))), "bit {bit}");
+        assert_matches!(verdict, Err(Unproved::Inclusion(_)), "bit {bit}");
         // If the result still parses, it is a different document.
         if let Ok(object) = Object::parse(&flipped) {
             assert_eq!(object.to_string().into_bytes(), flipped, "bit {bit}");

@@ -1,5 +1,7 @@
 //! After a log key rotation, only verifiers that trust an earlier key in the chain accept the log.
 
+use std::assert_matches;
+
 use eunoe_evidence::{
     AuditedLog, LogAudit, LogError, LogKeyError, Monitor, Problem, Refused, SignedCheckpoint, encode_entries,
 };
@@ -57,10 +59,7 @@ fn key_chain_is_one_way_and_the_quorum_still_applies() {
     // The policy alone does not list the key.
     assert_eq!(policy().verify(&signed), Err(Refused::NoLogSignature));
     let few = fixture.signed_by(&log_key_of(22), &["n1", "w"]);
-    assert!(matches!(
-        policy().verify_log(&few, log.keys()),
-        Err(Refused::Quorum { .. })
-    ));
+    assert_matches!(policy().verify_log(&few, log.keys()), Err(Refused::Quorum { .. }));
     // A verifier that trusts only a later key rejects checkpoints signed before it.
     let later = crate::log_fixture::policy_text().replace(
         &log_key().verifier().to_string(),
@@ -96,10 +95,10 @@ fn key_not_signed_by_its_predecessor_is_detected() {
     let index = forged.leaves().len() as u64 - 1;
     let signed = forged.signed(&COSIGNERS);
     let refused = audited(&forged, &signed).err();
-    assert!(matches!(
+    assert_matches!(
         refused,
         Some(LogError::LogKey { index: at, error: LogKeyError::Unsigned(_) }) if at == index
-    ));
+    );
 
     let mut monitor = Monitor::new(ORIGIN).unwrap();
     let alarms = (0..).zip(forged.leaves());
@@ -108,6 +107,6 @@ fn key_not_signed_by_its_predecessor_is_detected() {
         .collect();
     assert_eq!(alarms.len(), 1);
     assert_eq!(alarms[0].index, index);
-    assert!(matches!(alarms[0].problem, Problem::LogKey(_)));
+    assert_matches!(alarms[0].problem, Problem::LogKey(_));
     assert!(alarms[0].to_string().contains("key of the log"));
 }

@@ -1,5 +1,7 @@
 //! Notes and checkpoints: examples from the specs, a public log, and rejected inputs.
 
+use std::assert_matches;
+
 use eunoe_evidence::{
     Checkpoint, CheckpointError, ConsistencyError, KeyError, KeyName, Note, NoteError, SIZE_MAX, SignError,
     SignatureError, SignatureLine, Signed, SignedCheckpoint, UntrustedNote, VerifierKey, verify_consistency,
@@ -33,10 +35,10 @@ fn a_public_logs_checkpoint_verifies() {
     // The same signatures are invalid for a different size.
     let other = PUBLIC.replace("1432088532", "1432088533");
     let other = SignedCheckpoint::parse(other.as_bytes()).unwrap();
-    assert!(matches!(
+    assert_matches!(
         other.verify(&keys),
         Err(UntrustedNote::Signature(_, SignatureError::Wrong))
-    ));
+    );
 }
 
 #[test]
@@ -272,7 +274,7 @@ fn consistency_between_checkpoints_is_verified() {
         (&checkpoint(OLD_SIZE - 1), &new, consistency()),
     ] {
         let refused = verify_consistency(older, newer, &proof);
-        assert!(matches!(refused, Err(ConsistencyError::Proof(_))), "{refused:?}");
+        assert_matches!(refused, Err(ConsistencyError::Proof(_)), "{refused:?}");
     }
     let other = Checkpoint::new("other.example", SIZE, *new.root(), Vec::new()).unwrap();
     assert_eq!(

@@ -1,5 +1,7 @@
 //! A proof is valid for one leaf, one tree and one policy.
 
+use std::assert_matches;
+
 use eunoe_evidence::merkle::{VerifyError, inclusion_proof};
 use eunoe_evidence::{CheckpointError, Policy, Proof, ProofError, Refused, SignedCheckpoint, Unproved};
 use proptest::prelude::*;
@@ -23,21 +25,12 @@ fn another_leaf_or_tree_is_not_proved() {
     }
     // One leaf's path with another leaf's index, or with another checkpoint of the same log.
     let moved = Proof::new(INDEX - 1, proof().hashes().to_vec(), signed()).unwrap();
-    assert!(matches!(
-        moved.verify(&policy, &leaf(INDEX)),
-        Err(Unproved::Inclusion(_))
-    ));
+    assert_matches!(moved.verify(&policy, &leaf(INDEX)), Err(Unproved::Inclusion(_)));
     let older = signed_by(&checkpoint(OLD_SIZE), &["n1", "n3", "w"]);
     let swapped = Proof::new(INDEX, proof().hashes().to_vec(), older).unwrap();
-    assert!(matches!(
-        swapped.verify(&policy, &leaf(INDEX)),
-        Err(Unproved::Inclusion(_))
-    ));
+    assert_matches!(swapped.verify(&policy, &leaf(INDEX)), Err(Unproved::Inclusion(_)));
     let short = Proof::new(INDEX, proof().hashes()[1..].to_vec(), signed()).unwrap();
-    assert!(matches!(
-        short.verify(&policy, &leaf(INDEX)),
-        Err(Unproved::Inclusion(_))
-    ));
+    assert_matches!(short.verify(&policy, &leaf(INDEX)), Err(Unproved::Inclusion(_)));
 }
 
 #[test]
@@ -54,10 +47,10 @@ fn untrusted_checkpoint_proves_nothing() {
     // Without the witness.
     let unwitnessed = signed_by(&checkpoint(SIZE), &["n1", "n2", "n3"]);
     let unwitnessed = Proof::new(INDEX, proof().hashes().to_vec(), unwitnessed).unwrap();
-    assert!(matches!(
+    assert_matches!(
         unwitnessed.verify(&policy(), &leaf(INDEX)),
         Err(Unproved::Checkpoint(Refused::Quorum { .. }))
-    ));
+    );
 }
 
 #[test]

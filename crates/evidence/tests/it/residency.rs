@@ -1,5 +1,7 @@
 //! A residency report shows all of the log's residency entries, and is invalid if any is missing or changed.
 
+use std::assert_matches;
+
 use eunoe_evidence::merkle::{inclusion_proof, leaf_hash, root_of};
 use eunoe_evidence::{
     Contradiction, Proof, RESIDENCY_ENTRIES_MAX, RESIDENCY_PAGE_ENTRIES, Residency, ResidencyError,
@@ -333,8 +335,5 @@ fn contradictory_entries_are_rejected() {
     // An entry that is not a residency entry is rejected.
     let mut other = entries();
     other.push(r#"{"t":"eunoe/sealed@v1"}"#.to_owned());
-    assert!(matches!(
-        report(&other),
-        Err(ResidencyError::Entry { place: 9, .. })
-    ));
+    assert_matches!(report(&other), Err(ResidencyError::Entry { place: 9, .. }));
 }

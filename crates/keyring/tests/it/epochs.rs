@@ -1,5 +1,7 @@
 //! Re-keys with real ciphertext: surviving keys are found as before, and erased keys are gone.
 
+use std::assert_matches;
+
 use crate::support::epoch::{copy, epoch, keep_next, prepared};
 use crate::support::people::{
     Message, bucket, new_bucket, new_conversation, new_subject, new_tenant, tenant,
@@ -107,7 +109,7 @@ fn assert_erased(cluster: &Cluster, keyring: &Keyring, name: &str, kids: &[Kid])
         let state = control::key_state(&cluster.rows, kid)
             .expect("decodes")
             .expect("the key's state is retained");
-        assert!(matches!(state.state, control::KeyState::Erased { .. }));
+        assert_matches!(state.state, control::KeyState::Erased { .. });
     }
 }
 

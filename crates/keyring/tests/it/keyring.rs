@@ -1,6 +1,8 @@
 //! The keyring against a real control machine: it finds the keys it created and decrypts what it encrypted,
 //! and no other root can.
 
+use std::assert_matches;
+
 use crate::support::people::bucket;
 use crate::support::{Cluster, NOW, REALM, Seeded, arena, keyring, other_root, tenant_id};
 use eunoe_core::control::{self, Command, Expire, KeyOutcome, Reply};
@@ -107,7 +109,7 @@ fn expired_day_accepts_no_data_although_its_key_exists() {
     assert_eq!(cluster.propose(&expire.encode()), Reply::Done);
     ring.reconcile(&cluster.rows).expect("follows");
     assert_eq!(keys.held_bucket(&tenant, bucket(20_000)), None);
-    assert!(matches!(find(&cluster), Err(KeyringError::DayOver)));
+    assert_matches!(find(&cluster), Err(KeyringError::DayOver));
     let new = keys.new_bucket(&cluster.rows, &tenant, bucket(20_000), NOW, &mut Seeded(3));
     assert!(matches!(new, Err(KeyringError::DayOver)));
     // Data already in the bucket stays readable until its key is erased.
@@ -288,7 +290,7 @@ fn key_unknown_to_the_state_is_not_treated_as_erased() {
     };
     // The reference came from a data group that is further ahead.
     let unknown = changed(|key_ref| key_ref.kid = Kid([1; 16]));
-    assert!(matches!(unknown, Err(KeyringError::Behind)));
+    assert_matches!(unknown, Err(KeyringError::Behind));
     let no_generation = changed(|key_ref| key_ref.generation += 1);
     assert!(no_generation.expect("the lookup succeeds").is_none());
 }
@@ -350,10 +352,7 @@ fn another_root_opens_nothing_even_under_a_forged_commitment() {
         other.commitment()
     );
     let sealed = crate::support::sealed_keyring();
-    assert!(matches!(
-        sealed.unseal(&cluster.rows, &other),
-        Err(KeyringError::Fault(_))
-    ));
+    assert_matches!(sealed.unseal(&cluster.rows, &other), Err(KeyringError::Fault(_)));
     assert!(sealed.unsealed().is_err());
     // A row of the real tree does not exist in another realm's tree.
     let (foreign, foreign_root) = Cluster::bootstrap(5);
@@ -371,8 +370,5 @@ fn no_root_is_accepted_before_genesis() {
     let keyring = crate::support::sealed_keyring();
     let root = other_root(1);
     let empty = crate::support::Rows::default();
-    assert!(matches!(
-        keyring.unseal(&empty, &root),
-        Err(KeyringError::WrongRoot)
-    ));
+    assert_matches!(keyring.unseal(&empty, &root), Err(KeyringError::WrongRoot));
 }

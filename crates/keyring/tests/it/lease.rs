@@ -1,5 +1,6 @@
 //! The keyring returns keys only under a lease, and only under the current root.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -68,7 +69,7 @@ fn next_root_needs_a_lease_and_counts_as_a_held_key() {
     let in_flight = keyring.expect_root(0).expect("the root is accepted");
     clock.0.store(100, Ordering::Relaxed);
     let late = keyring.keep_next(other_root(1), in_flight);
-    assert!(matches!(late, Err(KeyringError::LeaseOver)));
+    assert_matches!(late, Err(KeyringError::LeaseOver));
     assert!(keyring.is_empty());
     keyring.lease().renew(100, 100);
     keep_root(&keyring, other_root(1));
@@ -138,10 +139,10 @@ fn keyring_without_the_current_root_seals_itself() {
             keyring.reconcile(&world.cluster.rows).expect("reads"),
             Reconciled::NoKeys
         );
-        assert!(matches!(
+        assert_matches!(
             keyring.unseal(&world.cluster.rows, &world.root),
             Err(KeyringError::WrongRoot)
-        ));
+        );
         keyring
             .unseal(&world.cluster.rows, &root)
             .expect("the current root");
@@ -179,10 +180,10 @@ fn root_of_an_aborted_attempt_is_rejected() {
     );
     epoch(&mut world.cluster, &world.keyring, Vec::new(), &mut world.entropy);
     let keyring = sealed_keyring();
-    assert!(matches!(
+    assert_matches!(
         keyring.unseal(&world.cluster.rows, aborted.dealt.root()),
         Err(KeyringError::WrongRoot)
-    ));
+    );
 }
 
 #[test]
@@ -222,8 +223,9 @@ fn old_root_in_flight_blocks_attestation_and_no_more_are_accepted() {
         !world.keyring.former_is_gone(&present),
         "an earlier root may be in flight"
     );
-    assert!(
-        matches!(world.keyring.expect_root(0), Err(KeyringError::StaleRoot)),
+    assert_matches!(
+        world.keyring.expect_root(0),
+        Err(KeyringError::StaleRoot),
         "an earlier root is accepted after the node started to attest"
     );
     let current = world
@@ -258,10 +260,7 @@ fn retired_keyring_rejects_roots_and_empties_when_work_ends() {
     let held_keys = world.keys();
     let in_flight = world.keyring.expect_root(0).expect("the root is accepted");
     world.keyring.retire();
-    assert!(matches!(
-        world.keyring.expect_root(7),
-        Err(KeyringError::StaleRoot)
-    ));
+    assert_matches!(world.keyring.expect_root(7), Err(KeyringError::StaleRoot));
     assert!(!world.keyring.is_empty(), "work in progress holds keys");
     drop(held_keys);
     assert!(!world.keyring.is_empty(), "a root is in flight");

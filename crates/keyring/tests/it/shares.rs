@@ -1,5 +1,7 @@
 //! Any sufficient set of shares reconstructs a root, and a false share identifies its holder.
 
+use std::assert_matches;
+
 use crate::support::{Seeded, arena};
 use eunoe_core::control::{RootCommitments, RootRow, Sharing};
 use eunoe_crypto::{DealtRoot, SecretBytes, ShareError};
@@ -134,7 +136,7 @@ fn commitments_that_contradict_each_other_give_no_root() {
     for (holder, position) in [(2, 0), (5, 1)] {
         assert_eq!(combiner.add(NodeId(holder), &share(&dealt, position)), Ok(()));
     }
-    assert!(matches!(combiner.root(&arena()), Err(KeyringError::WrongRoot)));
+    assert_matches!(combiner.root(&arena()), Err(KeyringError::WrongRoot));
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Verification accepts a correctly prepared epoch, and reports the defect in any other.
 
+use std::assert_matches;
+
 use crate::support::epoch::{Staged, commitments, copy, prepared, sharing};
 use crate::support::people::{new_subject, new_tenant};
 use crate::support::tamper::OldTrees;
@@ -400,12 +402,12 @@ fn output_of_another_attempt_is_detected() {
     world.prepared();
     before.stage_as(&mut world.cluster, before.attempt + 1);
     let verified = world.verify(&before.root);
-    assert!(matches!(
+    assert_matches!(
         verified,
         Err(VerifyError::Wrong(
             "the meta page has the wrong locator root or generation"
         ))
-    ));
+    );
 }
 
 #[test]
@@ -449,17 +451,17 @@ fn erasing_a_key_without_its_pages_is_detected() {
     );
     let staged = Staged::of(attempt, next_epoch.expect("prepares"));
     staged.stage(&mut world.cluster);
-    assert!(matches!(
+    assert_matches!(
         world.verify(&staged.root),
         Err(VerifyError::Wrong("a key that it erases is in none of its pages"))
-    ));
+    );
 }
 
 #[test]
 fn verification_fails_without_an_attempt() {
     let world = World::new();
-    assert!(matches!(
+    assert_matches!(
         world.verify(&other_root(1)),
         Err(VerifyError::Wrong("no attempt is in progress"))
-    ));
+    );
 }

@@ -87,6 +87,8 @@ fn check_role(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use eunoe_core::control::NodeState;
 
     use super::*;
@@ -113,7 +115,7 @@ mod tests {
         }
         for (id, is_recovery) in [(1, true), (6, false)] {
             let refused = check_role(NodeId(id), is_recovery, &nodes, &recovery);
-            assert!(matches!(refused, Err(NodeError::OtherRole(was)) if was != is_recovery));
+            assert_matches!(refused, Err(NodeError::OtherRole(was)) if was != is_recovery);
         }
     }
 }

@@ -1,5 +1,7 @@
 //! Tests how a leader handles append responses, using a peer that the test controls.
 
+use std::assert_matches;
+
 use eunoe_types::{GroupId, NodeId};
 use openraft::vote::RaftLeaderId as _;
 use tokio::sync::mpsc;
@@ -117,7 +119,7 @@ async fn an_abandoned_stream_releases_the_log() {
         let requests = stream::repeat_with(request).take(ready).chain(stream::pending());
         let requests = requests.inspect(move |_| drop(token.clone()));
         let mut results = open(&peer, requests).await.expect("the peer is reachable");
-        assert!(matches!(results.next().await, Some(Err(RPCError::Timeout(_)))));
+        assert_matches!(results.next().await, Some(Err(RPCError::Timeout(_))));
         drop(results);
         assert!(users.wait(TIMEOUT).await, "{ready} requests were ready");
     }
@@ -136,7 +138,7 @@ async fn the_responses_end_with_the_requests_even_if_the_peer_keeps_the_stream_o
     answer.send(encode_append_result(&Ok(Some(last())))).unwrap();
     assert_eq!(results.next().await.unwrap().unwrap(), Ok(Some(last())));
     let end = tokio::time::timeout(2 * TIMEOUT, results.next()).await;
-    assert!(matches!(end, Ok(None)));
+    assert_matches!(end, Ok(None));
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,5 +1,7 @@
 //! Tests which senders a node accepts messages from.
 
+use std::assert_matches;
+
 use openraft::raft::{AppendError, TransferLeaderRequest, VoteRequest};
 use openraft::vote::RaftLeaderId as _;
 
@@ -55,19 +57,19 @@ async fn impersonation_is_rejected_and_changes_nothing() {
             (CallKind::TransferLeader, transfer),
         ] {
             let answer = node.handle_call(from, GROUP, kind, body).await;
-            assert!(matches!(answer, Err(ServeError::Impersonation)), "{kind:?}");
+            assert_matches!(answer, Err(ServeError::Impersonation), "{kind:?}");
         }
         let requests = stream::iter([append(vote, last)]);
         let answers = node.handle_append_stream(from, GROUP, requests).unwrap();
         let answers: Vec<_> = answers.collect().await;
-        assert!(matches!(&answers[..], [Err(ServeError::Impersonation)]));
+        assert_matches!(&answers[..], [Err(ServeError::Impersonation)]);
         let meta = SnapshotMeta {
             last_log_id: last,
             last_membership: StoredMembership::default(),
         };
         let header = encode_header(&SnapshotHeader { vote, meta });
         let answer = node.handle_snapshot(from, GROUP, header, stream::empty()).await;
-        assert!(matches!(answer, Err(ServeError::Impersonation)));
+        assert_matches!(answer, Err(ServeError::Impersonation));
     }
     assert_eq!(vote_and_last_log(&node).await, before);
     node.shutdown().await;
@@ -101,7 +103,7 @@ async fn a_heartbeat_is_answered_as_in_a_stream() {
     let outdated = append(Vote::new_committed(0, PEER.0), last);
     let answer = node.handle_call(PEER, GROUP, CallKind::Heartbeat, outdated).await;
     let answer = decode_append_result(&answer.unwrap());
-    assert!(matches!(answer, Ok(Err(AppendError::HigherVote(_)))));
+    assert_matches!(answer, Ok(Err(AppendError::HigherVote(_))));
     node.shutdown().await;
 }
 
@@ -143,10 +145,7 @@ async fn each_request_of_a_frame_is_checked_by_itself() {
         [(0, false), (1, false), (2, false), (3, false), (4, true)]
     );
     frames.unbounded_send(forged).unwrap();
-    assert!(matches!(
-        answers.next().await,
-        Some(Err(ServeError::Malformed(_)))
-    ));
+    assert_matches!(answers.next().await, Some(Err(ServeError::Malformed(_))));
     assert_eq!(vote_and_last_log(&node).await, before);
     node.shutdown().await;
 }
@@ -168,7 +167,7 @@ async fn a_leader_that_lacks_an_applied_entry_stops_the_node_unless_it_is_depose
     assert!(node.inner.failure.borrow().is_none());
     // Two histories can each have a leader of the same term.
     for term in [group.applied().unwrap().term, TERM] {
-        assert!(matches!(send(term).await, Err(ServeError::Stopped)));
+        assert_matches!(send(term).await, Err(ServeError::Stopped));
     }
     assert!(node.failed().await.what.contains("rolled back"));
     assert_eq!(vote_and_last_log(&node).await, before);

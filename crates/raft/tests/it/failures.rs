@@ -1,5 +1,6 @@
 //! A faulted node reports the failure and stops. Malformed messages affect only their sender.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -57,8 +58,9 @@ async fn a_failed_log_sync_stops_the_group_without_an_ack() {
     let group = node.raft.group(GROUP).unwrap();
     node.log.fail_next_sync();
     let outcome = within("an outcome", group.propose(command(2, 10))).await;
-    assert!(
-        matches!(outcome, Err(ProposeError::Unknown | ProposeError::Stopped)),
+    assert_matches!(
+        outcome,
+        Err(ProposeError::Unknown | ProposeError::Stopped),
         "{outcome:?}"
     );
     assert_eq!(within("the failure", node.raft.failed()).await.group, GROUP);
@@ -124,19 +126,19 @@ async fn malformed_messages_are_rejected_and_change_nothing() {
         CallKind::IsVoter,
     ] {
         let answer = raft.handle_call(from, GROUP, kind, nonsense.clone()).await;
-        assert!(matches!(answer, Err(ServeError::Malformed(_))), "{kind:?}");
+        assert_matches!(answer, Err(ServeError::Malformed(_)), "{kind:?}");
     }
     let unknown = raft
         .handle_call(from, GroupId(7), CallKind::Vote, nonsense.clone())
         .await;
-    assert!(matches!(unknown, Err(ServeError::UnknownGroup)));
+    assert_matches!(unknown, Err(ServeError::UnknownGroup));
     let requests = futures::stream::iter([nonsense.clone()]);
     let answers: Vec<_> = raft
         .handle_append_stream(from, GROUP, requests)
         .unwrap()
         .collect()
         .await;
-    assert!(matches!(&answers[..], [Err(ServeError::Malformed(_))]));
+    assert_matches!(&answers[..], [Err(ServeError::Malformed(_))]);
     let chunks = futures::stream::iter([Ok(nonsense.clone())]);
     let answer = raft.handle_snapshot(from, GROUP, nonsense, chunks).await;
     assert!(matches!(answer, Err(ServeError::Malformed(_))));

@@ -1,5 +1,6 @@
 //! Leadership, acknowledgements and read consistency.
 
+use std::assert_matches;
 use std::time::{Duration, Instant};
 
 use eunoe_raft::{CallKind, ProposeError, RaftConfig, ReadError};
@@ -89,8 +90,9 @@ async fn a_leader_that_is_cut_off_confirms_nothing() {
     cluster.net.heal();
     let orphan = within("the orphan's outcome", orphan).await.unwrap();
     let error = orphan.expect_err("it never reached a majority");
-    assert!(
-        matches!(error, ProposeError::Unknown | ProposeError::NotLeader { .. }),
+    assert_matches!(
+        error,
+        ProposeError::Unknown | ProposeError::NotLeader { .. },
         "{error}"
     );
     cluster.leader().await;

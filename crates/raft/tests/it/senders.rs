@@ -1,5 +1,6 @@
 //! Which nodes may campaign and lead.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -43,18 +44,15 @@ async fn assert_refused(cluster: &Cluster, sender: u64, to: u64) {
         (CallKind::TransferLeader, transfer),
     ] {
         let answer = raft.handle_call(from, GROUP, kind, body).await;
-        assert!(
-            matches!(answer, Err(ServeError::NotVoter)),
-            "{kind:?}: {answer:?}"
-        );
+        assert_matches!(answer, Err(ServeError::NotVoter), "{kind:?}: {answer:?}");
     }
     let requests = stream::iter([append(TERM, sender)]);
     let answers = raft.handle_append_stream(from, GROUP, requests).unwrap();
     let answers: Vec<_> = answers.collect().await;
-    assert!(matches!(&answers[..], [Err(ServeError::NotVoter)]), "{answers:?}");
+    assert_matches!(&answers[..], [Err(ServeError::NotVoter)], "{answers:?}");
     let header = message(TERM, sender, &[1, 0, 0, 0, 0]);
     let answer = raft.handle_snapshot(from, GROUP, header, stream::empty()).await;
-    assert!(matches!(answer, Err(ServeError::NotVoter)), "{answer:?}");
+    assert_matches!(answer, Err(ServeError::NotVoter), "{answer:?}");
 }
 
 /// Asserts that `ids` still commit, have the same entries, and never adopted the forged term.
@@ -119,7 +117,7 @@ async fn a_removed_leader_can_neither_campaign_nor_lead_even_on_its_open_stream(
         .unwrap();
     let term = cluster.group(removed).leadership().term;
     requests.unbounded_send(append(term, removed)).unwrap();
-    assert!(matches!(within("an answer", answers.next()).await, Some(Ok(_))));
+    assert_matches!(within("an answer", answers.next()).await, Some(Ok(_)));
 
     cluster.group(removed).remove(removal(removed)).await.unwrap();
     cluster.leader_among(&[first, second]).await;
@@ -128,7 +126,7 @@ async fn a_removed_leader_can_neither_campaign_nor_lead_even_on_its_open_stream(
     }
     requests.unbounded_send(append(TERM, removed)).unwrap();
     let answer = within("a refusal", answers.next()).await;
-    assert!(matches!(answer, Some(Err(ServeError::NotVoter))), "{answer:?}");
+    assert_matches!(answer, Some(Err(ServeError::NotVoter)), "{answer:?}");
     drop((requests, answers));
     for to in [first, second] {
         assert_refused(&cluster, removed, to).await;
@@ -267,7 +265,7 @@ async fn a_removed_leaders_late_message_is_refused_without_a_warning() {
         let warnings = Warnings::default();
         let call = raft.handle_call(NodeId(removed), GROUP, CallKind::Heartbeat, append(term, removed));
         let answer = call.with_subscriber(warnings.clone()).await;
-        assert!(matches!(answer, Err(ServeError::NotVoter)), "{answer:?}");
+        assert_matches!(answer, Err(ServeError::NotVoter), "{answer:?}");
         assert_eq!(warnings.0.load(Ordering::Relaxed), expected, "term {term}");
     }
     cluster.shutdown().await;
@@ -288,7 +286,7 @@ async fn a_candidate_that_missed_its_removal_is_refused_without_a_warning() {
         let candidate = message(TERM, removed, &[0, 1, last_term, 1, 1, 0]);
         let call = raft.handle_call(NodeId(removed), GROUP, CallKind::PreVote, candidate);
         let answer = call.with_subscriber(warnings.clone()).await;
-        assert!(matches!(answer, Err(ServeError::NotVoter)), "{answer:?}");
+        assert_matches!(answer, Err(ServeError::NotVoter), "{answer:?}");
         assert_eq!(warnings.0.load(Ordering::Relaxed), expected, "term {last_term}");
     }
     cluster.shutdown().await;

@@ -292,6 +292,8 @@ fn too_few(needed: &NeededShares, offers: &[Offer]) -> RestoreError {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn sharing() -> Sharing {
@@ -368,8 +370,8 @@ mod tests {
         let given = nodes_with_shares(&offers);
         assert_eq!(given, [1, 6, 7].map(NodeId));
         let refused = check_majority(&voters, &given, &[]);
-        assert!(
-            matches!(&refused, Err(RestoreError::OldMajorityMayRun(running)) if *running == [2, 3].map(NodeId)),
+        assert_matches!(
+            &refused, Err(RestoreError::OldMajorityMayRun(running)) if *running == [2, 3].map(NodeId),
             "{refused:?}"
         );
         assert!(check_majority(&voters, &given, &[3]).is_ok());

@@ -1,5 +1,6 @@
 //! No data is sent to or accepted from a node at a site that the placement policy forbids.
 
+use std::assert_matches;
 use std::io::ErrorKind;
 use std::time::Duration;
 
@@ -231,5 +232,5 @@ async fn a_node_does_not_start_with_a_certificate_of_another_site() {
     assert!(TlsMaterial::load(&node.config(dir.path(), 1)).is_ok());
     node.site = Site::parse("fr/par/par1").unwrap();
     let error = TlsMaterial::load(&node.config(dir.path(), 1)).unwrap_err();
-    assert!(matches!(error, TlsError::OtherSite(site) if site.as_str() == ALLOWED_SITE));
+    assert_matches!(error, TlsError::OtherSite(site) if site.as_str() == ALLOWED_SITE);
 }

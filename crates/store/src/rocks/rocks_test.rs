@@ -1,5 +1,6 @@
 //! Tests of the RocksDB engine: conformance, isolation of groups, and crash atomicity of state replacement.
 
+use std::assert_matches;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -159,10 +160,7 @@ fn damage_in_a_shared_file_also_fails_the_next_snapshot() {
     fs::write(&table, bytes).unwrap();
     put(&engine, "later", "value", b"2");
     let second = snapshot::build(&engine, &dir, "2", b"").unwrap();
-    assert!(matches!(
-        second.verify(),
-        Err(snapshot::SnapshotError::Refused(_))
-    ));
+    assert_matches!(second.verify(), Err(snapshot::SnapshotError::Refused(_)));
 }
 
 #[test]

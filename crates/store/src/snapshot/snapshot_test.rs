@@ -1,5 +1,6 @@
 //! A snapshot either reaches another node intact or is rejected.
 
+use std::assert_matches;
 use std::fs;
 
 use bytes::Bytes;
@@ -80,8 +81,9 @@ fn a_flipped_byte_anywhere_is_found() {
             flipped[at] ^= 0x10;
             fs::write(&file, &flipped).unwrap();
             let checked = Snapshot::open(built.path()).and_then(|snapshot| snapshot.verify());
-            assert!(
-                matches!(checked, Err(SnapshotError::Refused(_))),
+            assert_matches!(
+                checked,
+                Err(SnapshotError::Refused(_)),
                 "{} byte {at}",
                 file.display()
             );
@@ -90,7 +92,7 @@ fn a_flipped_byte_anywhere_is_found() {
     }
     built.verify().unwrap();
     fs::write(built.state_dir().join("extra"), b"").unwrap();
-    assert!(matches!(built.verify(), Err(SnapshotError::Refused(_))));
+    assert_matches!(built.verify(), Err(SnapshotError::Refused(_)));
 }
 
 type Change = fn(&mut Vec<Chunk>);
@@ -121,10 +123,7 @@ fn wrong_chunks_are_refused_and_leave_no_snapshot() {
     for (what, change) in cases {
         let target = tempfile::tempdir().unwrap();
         let received = receive(&built, target.path(), &changed(change));
-        assert!(
-            matches!(received, Err(SnapshotError::Refused(_))),
-            "a chunk that is {what}"
-        );
+        assert_matches!(received, Err(SnapshotError::Refused(_)), "a chunk that is {what}");
         assert!(list(target.path()).unwrap().is_empty());
         clean(target.path()).unwrap();
         assert_eq!(fs::read_dir(target.path()).unwrap().count(), 0);

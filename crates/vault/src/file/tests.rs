@@ -1,5 +1,7 @@
 //! Tests of the state that a crash or a failing source of randomness leaves in the middle of a change.
 
+use std::assert_matches;
+
 use eunoe_crypto::{EntropyError, OsEntropy};
 
 use super::*;
@@ -137,11 +139,11 @@ impl Entropy for FailingEntropy {
 fn put_and_destroy_fail_without_randomness() {
     let (_directory, vault) = create();
     vault.lock().entropy = Box::new(FailingEntropy { left: 1 });
-    assert!(matches!(vault.put(SLOT, &secret()), Err(VaultError::Seal(_))));
+    assert_matches!(vault.put(SLOT, &secret()), Err(VaultError::Seal(_)));
     vault.lock().entropy = Box::new(OsEntropy);
     vault.put(SLOT, &secret()).expect("kept");
     vault.lock().entropy = Box::new(FailingEntropy { left: 1 });
-    assert!(matches!(vault.destroy(SLOT), Err(VaultError::Seal(_))));
+    assert_matches!(vault.destroy(SLOT), Err(VaultError::Seal(_)));
     assert_eq!(vault.list().expect("lists"), [SLOT]);
-    assert!(matches!(vault.get(SLOT), Err(VaultError::Dead(SLOT))));
+    assert_matches!(vault.get(SLOT), Err(VaultError::Dead(SLOT)));
 }

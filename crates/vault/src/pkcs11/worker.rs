@@ -131,6 +131,8 @@ fn ended(what: &'static str) -> VaultError {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     const LONG: Duration = Duration::from_mins(1);
@@ -168,11 +170,11 @@ mod tests {
             ending.send(()).expect("the test waits");
             Ok(())
         });
-        assert!(matches!(hung, Err(VaultError::TimedOut { what: "hanging" })));
+        assert_matches!(hung, Err(VaultError::TimedOut { what: "hanging" }));
         let refused = worker.call("asking", |_| -> Result<(), _> {
             panic!("the call must not start")
         });
-        assert!(matches!(refused, Err(VaultError::TimedOut { what: "asking" })));
+        assert_matches!(refused, Err(VaultError::TimedOut { what: "asking" }));
         release.send(()).expect("it waits");
         has_ended.recv().expect("ends");
         // This joins the thread. A worker that still considered it stuck would detach it.
@@ -183,7 +185,7 @@ mod tests {
     fn a_call_that_panics_ends_the_worker_and_not_the_caller() {
         let worker = worker(LONG);
         let failed = worker.call("failing", |_| -> Result<(), _> { panic!("deliberate panic") });
-        assert!(matches!(failed, Err(VaultError::Token { .. })));
+        assert_matches!(failed, Err(VaultError::Token { .. }));
         assert!(worker.call("asking", |_| Ok(())).is_err());
     }
 }

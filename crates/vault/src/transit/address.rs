@@ -86,6 +86,8 @@ fn is_loopback(host: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn url(address: &str, mount: &str) -> Result<String, TransitAddressError> {
@@ -131,15 +133,17 @@ mod tests {
             "https://bao example",
         ] {
             let refused = url(address, "transit");
-            assert!(
-                matches!(refused, Err(TransitAddressError::Address(_))),
+            assert_matches!(
+                refused,
+                Err(TransitAddressError::Address(_)),
                 "{address}: {refused:?}"
             );
         }
         for mount in ["", "/", "/transit", "transit/", "a//b", "../sys", "a?b", "a b"] {
             let refused = url("https://bao.example", mount);
-            assert!(
-                matches!(refused, Err(TransitAddressError::Mount(_))),
+            assert_matches!(
+                refused,
+                Err(TransitAddressError::Mount(_)),
                 "{mount}: {refused:?}"
             );
         }

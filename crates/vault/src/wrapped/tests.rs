@@ -1,5 +1,6 @@
 //! Tests of the state left by backend failures, crashes and the expiry of copies.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -193,7 +194,7 @@ fn a_backend_that_does_not_delete_is_detected() {
     let vault = world.create();
     vault.put(SLOT, &secret()).expect("kept");
     world.keys.lock().ignores_deletes = true;
-    assert!(matches!(vault.destroy(SLOT), Err(VaultError::Undeleted(SLOT))));
+    assert_matches!(vault.destroy(SLOT), Err(VaultError::Undeleted(SLOT)));
     assert_eq!(vault.list().expect("lists"), [SLOT]);
     assert!(vault.get(SLOT).expect("held").matches(&secret()));
 }
@@ -208,8 +209,8 @@ fn a_slot_is_pending_until_the_copies_of_its_key_expire() {
         vault.destroy(SLOT).expect("deleted"),
         Destroyed::Pending { until }
     );
-    assert!(matches!(vault.get(SLOT), Err(VaultError::Dead(_))));
-    assert!(matches!(vault.put(SLOT, &secret()), Err(VaultError::Dead(_))));
+    assert_matches!(vault.get(SLOT), Err(VaultError::Dead(_)));
+    assert_matches!(vault.put(SLOT, &secret()), Err(VaultError::Dead(_)));
     world.days_pass(29);
     assert_eq!(
         vault.destroy(SLOT).expect("deleted"),
@@ -221,7 +222,7 @@ fn a_slot_is_pending_until_the_copies_of_its_key_expire() {
     world.days_pass(1);
     assert_eq!(vault.list().expect("lists"), []);
     assert_eq!(vault.destroy(SLOT).expect("gone"), Destroyed::Now);
-    assert!(matches!(vault.get(SLOT), Err(VaultError::NotFound(_))));
+    assert_matches!(vault.get(SLOT), Err(VaultError::NotFound(_)));
 }
 
 #[test]
@@ -230,7 +231,7 @@ fn copies_of_unknown_retention_expire_only_once_a_period_is_given() {
     world.retention = None;
     let vault = world.create();
     vault.put(SLOT, &secret()).expect("kept");
-    assert!(matches!(vault.destroy(SLOT), Ok(Destroyed::Pending { .. })));
+    assert_matches!(vault.destroy(SLOT), Ok(Destroyed::Pending { .. }));
     assert!(world.keys.lock().keys.is_empty());
     world.days_pass(3000);
     assert_eq!(vault.list().expect("lists"), [SLOT]);
@@ -386,7 +387,7 @@ fn another_slots_secret_is_not_returned() {
     std::fs::write(world.path(), catalog.encode()).expect("writes");
     let vault = world.open("mem").expect("opens");
     assert!(vault.get(SLOT).expect("held").matches(&secret()));
-    assert!(matches!(vault.get(other), Err(VaultError::Dead(_))));
+    assert_matches!(vault.get(other), Err(VaultError::Dead(_)));
 }
 
 const RESTORER: Claimant = Claimant {
@@ -423,7 +424,7 @@ fn a_copy_opens_only_until_its_slot_is_destroyed() {
     assert_eq!(vault.copy(SLOT).unwrap(), None);
     assert_eq!(lost.slots().unwrap(), []);
     let read = lost.claim(RESTORER, &[]).unwrap().get(SLOT);
-    assert!(matches!(read, Err(VaultError::Dead(SLOT))));
+    assert_matches!(read, Err(VaultError::Dead(SLOT)));
 }
 
 #[test]
@@ -476,7 +477,7 @@ fn emptying_needs_the_claim_and_includes_keys_that_the_copy_lacks() {
         lost.claim(RESTORER, &[]).unwrap();
 
         world.keys.lock().ignores_deletes = true;
-        assert!(matches!(lost.empty(RESTORER), Err(VaultError::Undeleted(SLOT))));
+        assert_matches!(lost.empty(RESTORER), Err(VaultError::Undeleted(SLOT)));
         world.keys.lock().ignores_deletes = false;
         let emptied = lost.empty(RESTORER).unwrap().unwrap();
         assert_eq!(
@@ -484,7 +485,7 @@ fn emptying_needs_the_claim_and_includes_keys_that_the_copy_lacks() {
             (vec![SLOT, LATER], destroyed)
         );
         assert_eq!(lost.slots().unwrap(), []);
-        assert!(matches!(vault.list(), Err(VaultError::Claimed(4))));
+        assert_matches!(vault.list(), Err(VaultError::Claimed(4)));
     }
 }
 
@@ -493,6 +494,6 @@ fn a_claim_during_a_put_keeps_the_share_out_of_the_catalog() {
     let world = World::new(0);
     let (vault, _) = world.with_copy();
     world.keys.lock().appears_at_wrap = Some(RESTORER.key(vault.identity().0));
-    assert!(matches!(vault.put(LATER, &secret()), Err(VaultError::Claimed(4))));
+    assert_matches!(vault.put(LATER, &secret()), Err(VaultError::Claimed(4)));
     assert_eq!(vault.copy(LATER).unwrap(), None);
 }

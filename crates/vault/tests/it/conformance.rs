@@ -1,5 +1,7 @@
 //! The conformance suite for [`ErasableVault`]. Each provider's tests run it with their own harness.
 
+use std::assert_matches;
+
 use eunoe_crypto::SecretBytes;
 use eunoe_vault::{Destroyed, ErasableVault, SECRET_BYTES_MAX, SLOTS, Slot, VaultError};
 
@@ -44,8 +46,8 @@ fn assert_holds(vault: &dyn ErasableVault, slot: Slot, secret: &SecretBytes) {
 
 fn assert_missing(vault: &dyn ErasableVault, slot: Slot) {
     let got = vault.get(slot);
-    assert!(
-        matches!(got, Err(VaultError::NotFound(at)) if at == slot),
+    assert_matches!(
+        got, Err(VaultError::NotFound(at)) if at == slot,
         "{slot:?}: {got:?}"
     );
 }
@@ -72,8 +74,8 @@ fn a_slot_is_never_overwritten(vault: &dyn ErasableVault) {
     let shorter = SecretBytes::new(vec![1; 191]);
     for other in [secret(2), shorter] {
         let put = vault.put(slot(1), &other);
-        assert!(
-            matches!(put, Err(VaultError::Taken(at)) if at == slot(1)),
+        assert_matches!(
+            put, Err(VaultError::Taken(at)) if at == slot(1),
             "{put:?}"
         );
     }
@@ -121,9 +123,9 @@ fn only_secrets_of_valid_sizes_are_accepted(vault: &dyn ErasableVault) {
         assert_holds(vault, at, &SecretBytes::new(vec![7; size]));
     }
     let empty = vault.put(slot(0), &SecretBytes::default());
-    assert!(matches!(empty, Err(VaultError::Empty)), "{empty:?}");
+    assert_matches!(empty, Err(VaultError::Empty), "{empty:?}");
     let large = vault.put(slot(0), &SecretBytes::new(vec![7; SECRET_BYTES_MAX + 1]));
-    assert!(matches!(large, Err(VaultError::TooLarge)), "{large:?}");
+    assert_matches!(large, Err(VaultError::TooLarge), "{large:?}");
     assert_eq!(
         vault.list().expect("lists"),
         sizes.map(|size| slot(size as u64)),
@@ -136,7 +138,7 @@ fn a_full_vault_fails_until_a_slot_is_destroyed(vault: &dyn ErasableVault) {
         vault.put(slot(epoch), &secret(1)).expect("a slot is free");
     }
     let full = vault.put(slot(99), &secret(2));
-    assert!(matches!(full, Err(VaultError::Full)), "{full:?}");
+    assert_matches!(full, Err(VaultError::Full), "{full:?}");
     vault.put(slot(0), &secret(1)).expect("no free slot is needed");
     vault.destroy(slot(5)).expect("destroyed");
     vault.put(slot(99), &secret(2)).expect("a slot is free");

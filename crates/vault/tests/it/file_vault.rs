@@ -1,5 +1,6 @@
 //! The `file` vault in a real directory: it stores and destroys secrets, and rejects unsuitable media.
 
+use std::assert_matches;
 use std::fs::{File, OpenOptions, Permissions};
 use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::path::{Path, PathBuf};
@@ -85,7 +86,7 @@ fn secrets_survive_reopening_until_destroyed() {
     drop(vault);
     let vault = dir.open().expect("opens");
     assert_eq!(vault.list().expect("lists"), [slot(2)]);
-    assert!(matches!(vault.get(slot(1)), Err(VaultError::NotFound(gone)) if gone == slot(1)));
+    assert_matches!(vault.get(slot(1)), Err(VaultError::NotFound(gone)) if gone == slot(1));
     assert!(vault.get(slot(2)).expect("there").matches(&secret(2)));
 }
 
@@ -95,10 +96,7 @@ fn a_slot_is_never_overwritten() {
     let vault = dir.create();
     vault.put(slot(1), &secret(1)).expect("kept");
     vault.put(slot(1), &secret(1)).expect("the same again");
-    assert!(matches!(
-        vault.put(slot(1), &secret(9)),
-        Err(VaultError::Taken(_))
-    ));
+    assert_matches!(vault.put(slot(1), &secret(9)), Err(VaultError::Taken(_)));
     assert!(vault.get(slot(1)).expect("there").matches(&secret(1)));
 }
 
@@ -134,8 +132,8 @@ fn slot_with_a_damaged_blob_is_unreadable_but_listed() {
     let vault = dir.create();
     vault.put(slot(1), &secret(1)).expect("kept");
     dir.change(FIRST_BLOB + 8192, |bytes| bytes.fill(0), 512);
-    assert!(matches!(vault.get(slot(1)), Err(VaultError::Dead(_))));
-    assert!(matches!(vault.put(slot(1), &secret(1)), Err(VaultError::Dead(_))));
+    assert_matches!(vault.get(slot(1)), Err(VaultError::Dead(_)));
+    assert_matches!(vault.put(slot(1), &secret(1)), Err(VaultError::Dead(_)));
     assert_eq!(vault.list().expect("lists"), [slot(1)]);
     vault.destroy(slot(1)).expect("destroyed");
     assert_eq!(vault.list().expect("lists"), []);
@@ -158,13 +156,13 @@ fn full_vault_returns_an_error() {
     for epoch in 0..SLOTS as u64 {
         vault.put(slot(epoch), &secret(1)).expect("a slot is free");
     }
-    assert!(matches!(vault.put(slot(99), &secret(1)), Err(VaultError::Full)));
+    assert_matches!(vault.put(slot(99), &secret(1)), Err(VaultError::Full));
     vault.destroy(slot(7)).expect("destroyed");
     vault.put(slot(99), &secret(1)).expect("a slot is free again");
-    assert!(matches!(
+    assert_matches!(
         vault.put(slot(100), &SecretBytes::new(vec![1; SECRET_BYTES_MAX + 1])),
         Err(VaultError::TooLarge)
-    ));
+    );
 }
 
 #[test]
@@ -215,15 +213,15 @@ fn a_vault_whose_file_is_deleted_while_it_is_open_is_gone() {
     vault.put(slot(1), &secret(1)).expect("kept");
     let moved = dir.path().with_extension("aside");
     std::fs::rename(dir.path(), &moved).expect("renames");
-    assert!(matches!(vault.list(), Err(VaultError::Gone(_))));
-    assert!(matches!(vault.get(slot(1)), Err(VaultError::Gone(_))));
+    assert_matches!(vault.list(), Err(VaultError::Gone(_)));
+    assert_matches!(vault.get(slot(1)), Err(VaultError::Gone(_)));
     let error = vault.put(slot(2), &secret(2)).expect_err("is refused");
     assert!(
         error.is_transient(),
         "the node continues with the keys it has in memory"
     );
     std::fs::write(dir.path(), b"another file").expect("writes");
-    assert!(matches!(vault.list(), Err(VaultError::Gone(_))));
+    assert_matches!(vault.list(), Err(VaultError::Gone(_)));
     std::fs::rename(&moved, dir.path()).expect("renames");
     assert_eq!(vault.list().expect("lists"), [slot(1)]);
 }
@@ -359,7 +357,7 @@ fn a_check_finds_what_is_damaged_and_changes_nothing() {
     let vault = dir.create();
     vault.put(slot(1), &secret(1)).expect("put");
     vault.put(slot(2), &secret(2)).expect("put");
-    assert!(matches!(FileVault::check(&dir.path()), Err(VaultError::InUse)));
+    assert_matches!(FileVault::check(&dir.path()), Err(VaultError::InUse));
     drop(vault);
     let check = || FileVault::check(&dir.path()).expect("the vault can be checked");
     let whole = check();
@@ -380,8 +378,5 @@ fn a_check_finds_what_is_damaged_and_changes_nothing() {
     assert_eq!((damaged.held, &flaws[..]), (0, &expected[..]), "{damaged:?}");
     assert!(dir.bytes() == before);
     dir.change(4096, |bytes| bytes.fill(7), 4096);
-    assert!(matches!(
-        FileVault::check(&dir.path()),
-        Err(VaultError::Damaged(_))
-    ));
+    assert_matches!(FileVault::check(&dir.path()), Err(VaultError::Damaged(_)));
 }

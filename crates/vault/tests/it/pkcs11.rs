@@ -1,5 +1,6 @@
 //! The `pkcs11` vault on SoftHSM: the conformance suite and token-specific tests.
 
+use std::assert_matches;
 use std::fs;
 use std::path::Path;
 
@@ -102,11 +103,8 @@ fn one_key_per_slot_goes_with_it_and_the_file_alone_gives_nothing_back() {
         fs::write(token.path("vault"), catalog).expect("writes");
         let vault = open(token, "vault").expect("opens");
         assert_eq!(vault.list().expect("lists"), [slot(1), slot(2)]);
-        assert!(matches!(vault.get(slot(1)), Err(VaultError::Dead(_))));
-        assert!(matches!(
-            vault.put(slot(1), &secret(0x5a)),
-            Err(VaultError::Dead(_))
-        ));
+        assert_matches!(vault.get(slot(1)), Err(VaultError::Dead(_)));
+        assert_matches!(vault.put(slot(1), &secret(0x5a)), Err(VaultError::Dead(_)));
         assert!(vault.get(slot(2)).expect("held").matches(&secret(0x5b)));
         assert_eq!(vault.destroy(slot(1)).expect("destroyed"), Destroyed::Now);
         assert_eq!(vault.list().expect("lists"), [slot(2)]);
@@ -131,7 +129,7 @@ fn e21_a_key_put_back_from_a_copy_of_the_token_is_listed_and_destroyed_again() {
         let vault = open(token, "vault").expect("opens");
         // The key alone is not the secret, but it may decrypt a copy of the catalog.
         assert_eq!(vault.list().expect("lists"), [slot(1)]);
-        assert!(matches!(vault.get(slot(1)), Err(VaultError::NotFound(_))));
+        assert_matches!(vault.get(slot(1)), Err(VaultError::NotFound(_)));
         assert_eq!(vault.destroy(slot(1)).expect("destroyed"), Destroyed::Now);
         assert_eq!(vault.list().expect("lists"), []);
         drop(vault);
@@ -152,12 +150,12 @@ fn a_wrong_pin_is_shown_to_the_token_once() {
         fs::write(token.path("pin"), "13371337").expect("writes");
         for _ in 0..2 {
             let refused = vault.get(slot(1)).expect_err("the PIN is wrong");
-            assert!(matches!(refused, VaultError::Pin), "{refused}");
+            assert_matches!(refused, VaultError::Pin, "{refused}");
             assert!(!format!("{refused} {refused:?}").contains("13371337"));
         }
         // The vault tries the PIN again only after it is reopened.
         fs::write(token.path("pin"), "47110815").expect("writes");
-        assert!(matches!(vault.get(slot(1)), Err(VaultError::Pin)));
+        assert_matches!(vault.get(slot(1)), Err(VaultError::Pin));
         drop(vault);
         let vault = open(token, "vault").expect("opens");
         assert!(vault.get(slot(1)).expect("held").matches(&secret(1)));

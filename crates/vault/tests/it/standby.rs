@@ -1,6 +1,7 @@
 //! The `transit` vault behind a standby that answers from an old state. A proxy in front of a real server
 //! plays the standby, so that the test decides what it has seen.
 
+use std::assert_matches;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
@@ -127,7 +128,7 @@ fn a_key_that_the_standby_lacks_is_neither_lost_nor_destroyed() {
 
     // The standby catches up in the middle of the call.
     standby.lag(Vec::new(), 1);
-    assert!(matches!(vault.get(slot(1)), Err(VaultError::Lagging { .. })));
+    assert_matches!(vault.get(slot(1)), Err(VaultError::Lagging { .. }));
     assert_eq!(standby.server.keys(), keys);
     assert!(vault.get(slot(1)).expect("held").matches(&secret(1)));
     assert_eq!(vault.destroy(slot(1)).expect("destroyed"), Destroyed::Now);

@@ -1,5 +1,6 @@
 //! The `transit` vault on OpenBao: the conformance suite and server-specific tests.
 
+use std::assert_matches;
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -112,7 +113,7 @@ fn slot_key_is_deleted_and_the_catalog_alone_recovers_nothing() {
     fs::write(server.path("vault"), catalog).expect("writes");
     let vault = open(&server, "vault").expect("opens");
     assert_eq!(vault.list().expect("lists"), [slot(1), slot(2)]);
-    assert!(matches!(vault.get(slot(1)), Err(VaultError::Dead(_))));
+    assert_matches!(vault.get(slot(1)), Err(VaultError::Dead(_)));
     assert!(vault.get(slot(2)).expect("held").matches(&secret(0x5b)));
     assert_eq!(vault.destroy(slot(1)).expect("destroyed"), Destroyed::Now);
     assert_eq!(vault.list().expect("lists"), [slot(2)]);
@@ -196,25 +197,22 @@ fn destroy_fails_unless_the_server_deleted_the_key() {
     server.request("PUT", "sys/seal", &Value::Null);
     assert_eq!(status(vault.destroy(slot(1))), 503);
     server.kill();
-    assert!(matches!(
-        vault.destroy(slot(1)),
-        Err(VaultError::Unreachable { .. })
-    ));
-    assert!(matches!(vault.list(), Err(VaultError::Unreachable { .. })));
+    assert_matches!(vault.destroy(slot(1)), Err(VaultError::Unreachable { .. }));
+    assert_matches!(vault.list(), Err(VaultError::Unreachable { .. }));
     drop(vault);
     // A node may start before its server, even for the first time.
     let vault = open(&server, "vault").expect("opens");
-    assert!(matches!(vault.get(slot(1)), Err(VaultError::Unreachable { .. })));
+    assert_matches!(vault.get(slot(1)), Err(VaultError::Unreachable { .. }));
     let created = TransitVault::create(
         &server.path("other"),
         &server.options(),
         never(),
         Box::new(OsEntropy),
     );
-    assert!(matches!(
+    assert_matches!(
         created.expect("creates").list(),
         Err(VaultError::Unreachable { .. })
-    ));
+    );
 }
 
 #[test]
@@ -299,10 +297,7 @@ fn invalid_responses_are_errors() {
     }
     for body in ["<html>not found</html>", "{}", r#"{"errors":["no handler"]}"#] {
         let error = error_for_reply(response("404 Not Found", "", body));
-        assert!(
-            matches!(error, VaultError::Refused { status: 404, .. }),
-            "{body}: {error}"
-        );
+        assert_matches!(error, VaultError::Refused { status: 404, .. }, "{body}: {error}");
     }
     let endless = format!(r#"{{"data":{{"keys":["{}"]}}}}"#, "k".repeat(300 * 1024));
     for reply in [
@@ -311,7 +306,7 @@ fn invalid_responses_are_errors() {
         Vec::new(),
     ] {
         let error = error_for_reply(reply);
-        assert!(matches!(error, VaultError::Unreachable { .. }), "{error}");
+        assert_matches!(error, VaultError::Unreachable { .. }, "{error}");
     }
 }
 
@@ -363,10 +358,7 @@ fn the_token_follows_no_redirect() {
         elsewhere.local_addr().expect("an address")
     );
     let error = error_for_reply(response("307 Temporary Redirect", &location, ""));
-    assert!(
-        matches!(error, VaultError::Refused { status: 307, .. }),
-        "{error}"
-    );
+    assert_matches!(error, VaultError::Refused { status: 307, .. }, "{error}");
     elsewhere.set_nonblocking(true).expect("sets");
     let connected = elsewhere.accept().expect_err("the redirect was not followed");
     assert_eq!(connected.kind(), std::io::ErrorKind::WouldBlock);

@@ -1,5 +1,6 @@
 //! How the client handles witnesses that are broken, lie or redirect it.
 
+use std::assert_matches;
 use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
 use std::thread::JoinHandle;
@@ -101,19 +102,13 @@ fn client_retries_from_the_size_the_witness_reports() {
 #[test]
 fn client_sends_at_most_two_requests() {
     let (result, _) = cosign_with_responses(vec![http(409, "5\n"), http(409, "6\n")]);
-    assert!(matches!(result, Err(CosignRequestError::Moved(6))), "{result:?}");
+    assert_matches!(result, Err(CosignRequestError::Moved(6)), "{result:?}");
     let (result, _) = cosign_with_responses(vec![http(409, "5\n"), http(409, "5\n")]);
-    assert!(
-        matches!(result, Err(CosignRequestError::Contradicted(5))),
-        "{result:?}"
-    );
+    assert_matches!(result, Err(CosignRequestError::Contradicted(5)), "{result:?}");
     let (result, _) = cosign_with_responses(vec![http(409, "0\n")]);
-    assert!(
-        matches!(result, Err(CosignRequestError::Contradicted(0))),
-        "{result:?}"
-    );
+    assert_matches!(result, Err(CosignRequestError::Contradicted(0)), "{result:?}");
     let (result, _) = cosign_with_responses(vec![http(409, "10\n")]);
-    assert!(matches!(result, Err(CosignRequestError::Ahead(10))), "{result:?}");
+    assert_matches!(result, Err(CosignRequestError::Ahead(10)), "{result:?}");
 }
 
 #[test]
@@ -121,10 +116,7 @@ fn cosignature_must_match_the_key_and_the_checkpoint() {
     let mut wrong_name = cosigned("v", 9);
     for answer in [cosigned("w", 8), std::mem::take(&mut wrong_name)] {
         let (result, _) = cosign_with_responses(vec![answer]);
-        assert!(
-            matches!(result, Err(CosignRequestError::NotCosigned)),
-            "{result:?}"
-        );
+        assert_matches!(result, Err(CosignRequestError::NotCosigned), "{result:?}");
     }
 }
 
@@ -132,8 +124,8 @@ fn cosignature_must_match_the_key_and_the_checkpoint() {
 fn rejections_redirects_and_garbage_give_distinct_errors() {
     for status in [400, 403, 404, 422] {
         let (result, _) = cosign_with_responses(vec![http(status, "no")]);
-        assert!(
-            matches!(result, Err(CosignRequestError::Refused(actual)) if actual == status),
+        assert_matches!(
+            result, Err(CosignRequestError::Refused(actual)) if actual == status,
             "{result:?}"
         );
     }
@@ -148,7 +140,7 @@ fn rejections_redirects_and_garbage_give_distinct_errors() {
     );
     for answer in [redirect, endless, http(200, ""), http(500, ""), http(409, "x")] {
         let (result, _) = cosign_with_responses(vec![answer]);
-        assert!(matches!(result, Err(CosignRequestError::Answer(_))), "{result:?}");
+        assert_matches!(result, Err(CosignRequestError::Answer(_)), "{result:?}");
     }
     redirect_target.set_nonblocking(true).unwrap();
     assert!(
@@ -161,10 +153,7 @@ fn rejections_redirects_and_garbage_give_distinct_errors() {
         "nonsense\r\n\r\n",
     ] {
         let (result, _) = cosign_with_responses(vec![answer.to_owned()]);
-        assert!(
-            matches!(result, Err(CosignRequestError::Unreachable(_))),
-            "{result:?}"
-        );
+        assert_matches!(result, Err(CosignRequestError::Unreachable(_)), "{result:?}");
     }
 }
 
@@ -172,10 +161,7 @@ fn rejections_redirects_and_garbage_give_distinct_errors() {
 fn no_request_is_sent_without_a_proof() {
     let (client, served) = fake_witness(Vec::new());
     let result = client.request_cosignature(&signed(9), |_, _| Err(Unprovable));
-    assert!(
-        matches!(result, Err(CosignRequestError::Prove(Unprovable))),
-        "{result:?}"
-    );
+    assert_matches!(result, Err(CosignRequestError::Prove(Unprovable)), "{result:?}");
     served.join().unwrap();
 }
 
@@ -186,14 +172,11 @@ fn client_requires_a_cosignature_key_and_ca_certificates() {
     let https = "https://w.example";
     let url = |url| WitnessUrl::new(url).unwrap();
     let error = WitnessClient::new(&url(http), log.verifier().clone(), None).err();
-    assert!(matches!(error, Some(ClientError::NotACosigner)), "{error:?}");
+    assert_matches!(error, Some(ClientError::NotACosigner), "{error:?}");
     let key = cosigner("w").verifier().clone();
     let error = WitnessClient::new(&url(https), key.clone(), None).err();
-    assert!(matches!(error, Some(ClientError::NoAuthorities)), "{error:?}");
+    assert_matches!(error, Some(ClientError::NoAuthorities), "{error:?}");
     let file = tempfile::NamedTempFile::new().unwrap();
     let error = WitnessClient::new(&url(https), key, Some(file.path())).err();
-    assert!(
-        matches!(error, Some(ClientError::NoCertificate { .. })),
-        "{error:?}"
-    );
+    assert_matches!(error, Some(ClientError::NoCertificate { .. }), "{error:?}");
 }

@@ -1,5 +1,6 @@
 //! The witness state store detects bit flips, and cosigns nothing after a failed write.
 
+use std::assert_matches;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -49,7 +50,7 @@ fn cosign(store: &mut WitnessStore, origin: &str, old: u64, new: u64) {
     let outcome = store
         .decide(&request(origin, old, new, Vec::new()), TIME_S)
         .unwrap();
-    assert!(matches!(outcome, Outcome::Cosigned(_)), "{outcome:?}");
+    assert_matches!(outcome, Outcome::Cosigned(_), "{outcome:?}");
 }
 
 #[test]
@@ -101,8 +102,8 @@ fn missing_key_or_heads_file_prevents_start() {
         let aside = dir.path().join("aside");
         fs::rename(&path, &aside).unwrap();
         let refused = open(dir.path()).err();
-        assert!(
-            matches!(&refused, Some(WitnessStoreError::Damaged { path: reported, .. }) if *reported == path),
+        assert_matches!(
+            &refused, Some(WitnessStoreError::Damaged { path: reported, .. }) if *reported == path,
             "{refused:?}"
         );
         fs::rename(&aside, &path).unwrap();
@@ -123,11 +124,11 @@ fn nothing_is_cosigned_after_a_failed_write() {
     let next = dir.path().join("heads.next");
     fs::create_dir(&next).unwrap();
     let failed = store.decide(&request("a", 3, 4, Vec::new()), TIME_S).err();
-    assert!(matches!(failed, Some(WitnessStoreError::Io { .. })), "{failed:?}");
+    assert_matches!(failed, Some(WitnessStoreError::Io { .. }), "{failed:?}");
     fs::remove_dir(&next).unwrap();
     for request in [request("a", 3, 4, Vec::new()), request("b", 0, 1, Vec::new())] {
         let stopped = store.decide(&request, TIME_S).err();
-        assert!(matches!(stopped, Some(WitnessStoreError::Stopped)), "{stopped:?}");
+        assert_matches!(stopped, Some(WitnessStoreError::Stopped), "{stopped:?}");
     }
     drop(store);
     cosign(&mut open(dir.path()).unwrap(), "a", 3, 4);
@@ -148,11 +149,11 @@ fn only_the_new_key_is_accepted_after_a_log_key_change() {
         refusal
     };
     let refusal = refused(&log_key("a"), 3, 4);
-    assert!(matches!(refusal, Refusal::Signature(_)), "{refusal}");
+    assert_matches!(refusal, Refusal::Signature(_), "{refusal}");
     // The log continues from the head that was cosigned under the previous key.
     assert_eq!(refused(&next, 0, 4), Refusal::OtherSize(3));
     let cosigned = store.decide(&request_by(&next, 3, 4, Vec::new()), TIME_S);
-    assert!(matches!(cosigned, Ok(Outcome::Cosigned(_))), "{cosigned:?}");
+    assert_matches!(cosigned, Ok(Outcome::Cosigned(_)), "{cosigned:?}");
 }
 
 #[test]
@@ -172,8 +173,9 @@ fn key_file_readable_by_others_is_rejected() {
     let path = dir.path().join("key");
     fs::set_permissions(&path, Permissions::from_mode(0o640)).unwrap();
     let refused = open(dir.path()).err();
-    assert!(
-        matches!(refused, Some(WitnessStoreError::OpenToOthers { .. })),
+    assert_matches!(
+        refused,
+        Some(WitnessStoreError::OpenToOthers { .. }),
         "{refused:?}"
     );
 }
@@ -189,10 +191,7 @@ fn number_of_logs_is_limited() {
     };
     let too_many = [many("a"), keys(&["b"])].concat();
     let refused = WitnessStore::open(dir.path(), name("w"), too_many).err();
-    assert!(
-        matches!(refused, Some(WitnessStoreError::TooManyKeys)),
-        "{refused:?}"
-    );
+    assert_matches!(refused, Some(WitnessStoreError::TooManyKeys), "{refused:?}");
     for prefix in ["a", "b"] {
         let mut store = WitnessStore::open(dir.path(), name("w"), many(prefix)).unwrap();
         for index in 0..LOG_KEYS_MAX {
@@ -201,8 +200,5 @@ fn number_of_logs_is_limited() {
     }
     assert_eq!(ORIGINS_MAX, 2 * LOG_KEYS_MAX);
     let refused = WitnessStore::open(dir.path(), name("w"), keys(&["c"])).err();
-    assert!(
-        matches!(refused, Some(WitnessStoreError::TooManyLogs)),
-        "{refused:?}"
-    );
+    assert_matches!(refused, Some(WitnessStoreError::TooManyLogs), "{refused:?}");
 }

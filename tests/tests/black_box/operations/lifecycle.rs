@@ -1,5 +1,6 @@
 //! A single node: running without peers, shutting down on request, and enforcing its limits.
 
+use std::assert_matches;
 use std::fs;
 
 use eunoe_client::types::{MessageInput, ParticipantKind};
@@ -187,8 +188,8 @@ async fn tails_are_limited_per_tenant_and_closing_one_frees_its_permit() {
         (refusal.code, &*refusal.reason),
         (ErrorCode::ResourceExhausted, "CALLER_TAILS")
     );
-    assert!(
-        matches!(refusal.retry, Retry::AfterMs(ms) if ms > 0),
+    assert_matches!(
+        refusal.retry, Retry::AfterMs(ms) if ms > 0,
         "{refusal:?}"
     );
     // Each tenant has its own limit: the error is about the missing conversation, not about the tail limit.
@@ -221,8 +222,8 @@ async fn calls_above_the_quota_are_refused_with_a_retry_delay() {
     })
     .await;
     assert_eq!(refusal.reason, "TENANT_QUOTA");
-    assert!(
-        matches!(refusal.retry, Retry::AfterMs(ms) if ms > 0),
+    assert_matches!(
+        refusal.retry, Retry::AfterMs(ms) if ms > 0,
         "{refusal:?}"
     );
     // Other tenants are unaffected, and a client that waits for the retry delay succeeds.

@@ -1,5 +1,6 @@
 //! Nodes start and keep running while an outside service or one of its files is unavailable.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::Path;
@@ -99,7 +100,7 @@ async fn integrated_storage_without_a_retention_period_destroys_nothing() {
     let vault = TransitVault::create(&servers.path("vault"), &options, now, Box::new(OsEntropy)).unwrap();
     let slot = Slot { epoch: 1, attempt: 1 };
     vault.put(slot, &SecretBytes::new(vec![7; 32])).unwrap();
-    assert!(matches!(vault.destroy(slot), Ok(Destroyed::Pending { .. })));
+    assert_matches!(vault.destroy(slot), Ok(Destroyed::Pending { .. }));
     assert_eq!(vault.list().unwrap(), [slot]);
 }
 

@@ -1,6 +1,7 @@
 //! Node telemetry. A client's trace spans the nodes that served it. Metrics reach a collector and Prometheus,
 //! and all match the documentation. An unavailable collector stalls nothing.
 
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
@@ -126,7 +127,7 @@ async fn the_span_of_a_call_during_an_outage_is_marked_as_failed() {
     assert_eq!(attributes["rpc.method"], APPEND);
     // The call times out if the node has not noticed the outage yet.
     let code = attributes["code"].as_str();
-    assert!(matches!(code, "UNAVAILABLE" | "DEADLINE_EXCEEDED"), "{code}");
+    assert_matches!(code, "UNAVAILABLE" | "DEADLINE_EXCEEDED", "{code}");
     assert_eq!(attributes["rpc.response.status_code"], code);
     assert_eq!(attributes["error.type"], code);
 }

@@ -1,5 +1,6 @@
 //! The witness cosigns a growing log, and third-party libraries verify its cosignatures.
 
+use std::assert_matches;
 use std::os::unix::fs::PermissionsExt as _;
 
 use eunoe_evidence::{KeyName, Policy, SignatureType, VerifierKey};
@@ -27,7 +28,7 @@ fn growth_is_cosigned_and_satisfies_a_policy() {
     // A new client starts at size 0 and learns the witness's size from the response.
     log.request_cosignature(&witness.client(), 1_000).unwrap();
     let behind = log.request_cosignature(&witness.client(), 257).unwrap_err();
-    assert!(matches!(behind, CosignRequestError::Ahead(1_000)), "{behind}");
+    assert_matches!(behind, CosignRequestError::Ahead(1_000), "{behind}");
     assert!(witness.terminate().status.success());
 }
 

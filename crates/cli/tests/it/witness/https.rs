@@ -1,5 +1,6 @@
 //! A witness behind a TLS proxy.
 
+use std::assert_matches;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
@@ -68,5 +69,5 @@ fn https_witness_needs_a_certificate_from_a_trusted_ca() {
     let refused = log
         .request_cosignature(&client(&witness, proxy, &unknown), 6)
         .unwrap_err();
-    assert!(matches!(refused, CosignRequestError::Unreachable(_)), "{refused}");
+    assert_matches!(refused, CosignRequestError::Unreachable(_), "{refused}");
 }

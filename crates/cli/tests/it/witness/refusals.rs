@@ -1,5 +1,6 @@
 //! Requests that the witness rejects, and their status codes.
 
+use std::assert_matches;
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::time::Duration;
 
@@ -27,10 +28,7 @@ fn p4_a_fork_is_not_cosigned_and_both_trees_are_shown() {
         );
     }
     let refused = fork.request_cosignature(&witness.client(), 300).unwrap_err();
-    assert!(
-        matches!(refused, CosignRequestError::Contradicted(300)),
-        "{refused}"
-    );
+    assert_matches!(refused, CosignRequestError::Contradicted(300), "{refused}");
     // A larger fork, with the only consistency proof that it can offer.
     let answer = witness.post(&fork.request(300, 400).to_string());
     assert_eq!(
@@ -39,7 +37,7 @@ fn p4_a_fork_is_not_cosigned_and_both_trees_are_shown() {
         "{answer:?}"
     );
     let refused = fork.request_cosignature(&witness.client(), 400).unwrap_err();
-    assert!(matches!(refused, CosignRequestError::Refused(422)), "{refused}");
+    assert_matches!(refused, CosignRequestError::Refused(422), "{refused}");
 
     // The original log is unaffected.
     log.request_cosignature(&witness.client(), 400).unwrap();

@@ -1,5 +1,7 @@
 //! Confirmations of the time, which also take the stored time back.
 
+use std::assert_matches;
+
 use eunoe_core::control::{
     self, Command, ConfirmTime, Expire, KeyOutcome, KeyState, KeyToExpire, NewKey, PutRetention, Rejection,
     Reply,
@@ -62,10 +64,7 @@ fn a_rewind_allows_a_new_key_for_the_day_and_leaves_the_old_one_fenced() {
     assert_eq!(group.propose(&confirm(0, 3, 100)), Reply::Done);
     assert_eq!(create_day_100(&mut group, new), KeyOutcome::Created);
     let old = control::key_state(&group.rows, &old).expect("decodes");
-    assert!(matches!(
-        old.expect("the key exists").state,
-        KeyState::Fenced { .. }
-    ));
+    assert_matches!(old.expect("the key exists").state, KeyState::Fenced { .. });
 }
 
 #[test]

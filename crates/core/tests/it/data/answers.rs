@@ -1,5 +1,6 @@
 //! A replica's answer gives what a local read gives, and a wrong one is refused.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 
@@ -219,7 +220,7 @@ fn malformed_query_is_no_fault() {
     let query = HeadOf(CHAT).to_bytes();
     for malformed in [&[0xff][..], &query[..9], &query.repeat(9)] {
         let refused = data::answer(&Rows::default(), malformed);
-        assert!(matches!(refused, Err(AnswerError::Request(_))), "{refused:?}");
+        assert_matches!(refused, Err(AnswerError::Request(_)), "{refused:?}");
     }
 }
 

@@ -1,6 +1,8 @@
 //! Attachments. An attachment must be complete before a message can reference it, belongs to one message, and
 //! is deleted with that message.
 
+use std::assert_matches;
+
 use eunoe_core::data::{
     self, Append, AttachmentLink, DataMachine, DropUpload, Edit, KeySetRef, Operation, ParticipantRef,
     Redact, RedactionReason, Rejection, Reply, Section, StoreChunk,
@@ -141,10 +143,7 @@ fn attachment_must_be_complete_and_belongs_to_one_message() {
     fixture.chunk(7, 1, true, 1);
     // The chunk count in the reference must match the complete upload.
     assert_eq!(fixture.append(1, vec![attachment_ref(7, 1)]), none);
-    assert!(matches!(
-        fixture.append(1, vec![attachment_ref(7, 2)]),
-        Reply::Appended(_)
-    ));
+    assert_matches!(fixture.append(1, vec![attachment_ref(7, 2)]), Reply::Appended(_));
     let other = Reply::Rejected(Rejection::AttachmentInUse);
     assert_eq!(fixture.append(2, vec![attachment_ref(7, 2)]), other);
     fixture.drop_upload(7, u64::MAX);
@@ -155,10 +154,7 @@ fn attachment_must_be_complete_and_belongs_to_one_message() {
         Some(Seq(1))
     );
     // The owning message may reference the attachment again.
-    assert!(matches!(
-        fixture.edit(1, 1, vec![attachment_ref(7, 2)]),
-        Reply::Edited(_)
-    ));
+    assert_matches!(fixture.edit(1, 1, vec![attachment_ref(7, 2)]), Reply::Edited(_));
 }
 
 #[test]
@@ -175,10 +171,10 @@ fn edits_and_redactions_delete_unreferenced_attachments() {
         "three rows per attachment, plus one for the pending upload"
     );
     // The edit keeps one attachment, drops one and adds one.
-    assert!(matches!(
+    assert_matches!(
         fixture.edit(1, 1, vec![attachment_ref(8, 2), attachment_ref(9, 2)]),
         Reply::Edited(_)
-    ));
+    );
     assert_eq!(fixture.rows(), 6);
     fixture.propose(Operation::Redact(Redact {
         conversation: CONVERSATION,

@@ -1,5 +1,6 @@
 //! The operations of a desk: notes, original times, assignment, reopening and the activity index.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 
 use eunoe_core::data::{
@@ -169,7 +170,7 @@ fn a_note_beyond_the_limit_is_refused_but_a_retry_is_answered() {
     let mut rows = Rows::default();
     let last = u16::try_from(limits::NOTES_MAX).expect("fits");
     let operations: Vec<_> = [create(CHAT)].into_iter().chain((1..=last).map(note)).collect();
-    assert!(matches!(apply(&mut rows, &operations), Reply::Appended(_)));
+    assert_matches!(apply(&mut rows, &operations), Reply::Appended(_));
     let full = rows.clone();
     assert_eq!(
         apply(&mut rows, &[note(last + 1)]),
@@ -181,7 +182,7 @@ fn a_note_beyond_the_limit_is_refused_but_a_retry_is_answered() {
     );
     assert_eq!(rows, full);
     let public = Operation::AppendWith(message(CHAT, last + 1, 300), BACKDATED);
-    assert!(matches!(apply(&mut rows, &[public]), Reply::Appended(_)));
+    assert_matches!(apply(&mut rows, &[public]), Reply::Appended(_));
 }
 
 #[test]
@@ -234,7 +235,7 @@ fn reopening_undoes_only_the_closing_that_it_names() {
     assert_eq!(apply(&mut rows, &[reopen(400), reopen(400)]), Reply::Done);
     let head = data::head(&rows, &CHAT).expect("decodes").expect("exists");
     assert_eq!((head.state, count(&rows, 0x1a)), (ConversationState::Open, 0));
-    assert!(matches!(apply(&mut rows, &[note(1)]), Reply::Appended(_)));
+    assert_matches!(apply(&mut rows, &[note(1)]), Reply::Appended(_));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! The journal of messages: its cost, and that queries answer as from an index that is always current.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use eunoe_core::data::{
@@ -261,7 +262,7 @@ fn each_half_of_a_split_lists_and_folds_only_its_own_conversations() {
             })
         };
         let compared = data::read_shards(&twins.journalled, Some(lower), compare);
-        assert!(matches!(compared, Ok(Some(Ok(Some(()))))));
+        assert_matches!(compared, Ok(Some(Ok(Some(())))));
     };
     // A reader may know of a split before the replica does.
     assert_same_half(&twins);

@@ -1,5 +1,7 @@
 //! Replies and annotations: which parents are accepted, what counts as activity, and pages against a plain model.
 
+use std::assert_matches;
+
 use eunoe_core::data::{
     self, ActivityOf, Append, AppendOptions, ChildKind, Children, DataMachine, MessagesFrom, Operation,
     Parent, ParentRefusal, Query as _, ReadLimit, Rejection, Reply, Request as _, SearchStart, Start,
@@ -126,8 +128,9 @@ fn an_annotation_is_no_activity_and_is_accepted_after_closing() {
     ];
     for (operation, of_staff, of_visitors) in steps {
         let reply = apply(&mut rows, &[operation]);
-        assert!(
-            matches!(reply, Reply::Appended(_) | Reply::Closed { time: TimeMs(306) }),
+        assert_matches!(
+            reply,
+            Reply::Appended(_) | Reply::Closed { time: TimeMs(306) },
             "{reply:?}"
         );
         assert_eq!(inbox(&rows, TENANT), [(CHAT, of_staff)]);

@@ -1,5 +1,7 @@
 //! Changes that depend on a conversation's version.
 
+use std::assert_matches;
+
 use eunoe_core::data::{self, DeskAction, Operation, Redact, RedactionReason, Rejection, Reply};
 use eunoe_types::{Seq, TimeMs};
 
@@ -59,9 +61,9 @@ fn a_raised_version_rejects_an_earlier_redaction_unless_it_is_a_copy() {
     );
     let held = rows.clone();
     assert_eq!(apply(&mut rows, &[at(0, redact(2))]), CONFLICT);
-    assert!(matches!(apply(&mut rows, &[at(0, redact(1))]), Reply::Redacted(it) if it.replayed));
+    assert_matches!(apply(&mut rows, &[at(0, redact(1))]), Reply::Redacted(it) if it.replayed);
     assert_eq!(rows, held);
-    assert!(matches!(apply(&mut rows, &[at(1, redact(2))]), Reply::Redacted(it) if !it.replayed));
+    assert_matches!(apply(&mut rows, &[at(1, redact(2))]), Reply::Redacted(it) if !it.replayed);
 }
 
 #[test]

@@ -2,6 +2,8 @@
 
 mod leaks;
 
+use std::assert_matches;
+
 use eunoe_evidence::{
     AttestationError, Checkpoint, LeakScanner, LeakedKind, Monitor, MonitorError, Problem, parse_secret,
 };
@@ -356,10 +358,7 @@ fn epochs_follow_each_other() {
         [Problem::VaultRolledBack { node: 1, epoch: 0 }]
     );
     let malformed = destroyed(1, 1).replace("}", ",\"u\":1}");
-    assert!(matches!(
-        problems(&fixture().and(malformed))[..],
-        [Problem::Malformed(_)]
-    ));
+    assert_matches!(problems(&fixture().and(malformed))[..], [Problem::Malformed(_)]);
 }
 
 /// Monitors a fixture as the log `origin`, with checkpoints that were seen earlier.

@@ -1,5 +1,7 @@
 //! A receipt has exactly one encoding, and every bit of it is verified.
 
+use std::assert_matches;
+
 use eunoe_evidence::{AssembleError, Failed, Policy, Receipt, ReceiptError, Ticket, Verdict, verify};
 use proptest::prelude::*;
 
@@ -64,16 +66,17 @@ fn p2_malformed_receipt_is_rejected() {
         ("\"strength\":\"file\"", "\"strength\":\"FILE\""),
     ] {
         let bad = good.replacen(from, to, 1);
-        assert!(
-            matches!(parse_error(&bad), ReceiptError::Field(_)),
+        assert_matches!(
+            parse_error(&bad),
+            ReceiptError::Field(_),
             "{from}: {:?}",
             parse_error(&bad)
         );
     }
-    assert!(matches!(
+    assert_matches!(
         parse_error(&good.replacen(ORIGIN, "eunoe/0707", 1)),
         ReceiptError::Realm
-    ));
+    );
     for (from, to) in [
         ("{\"assumptions\"", "{ \"assumptions\""),
         ("\"epoch\":0", "\"epoch\":00"),
@@ -85,8 +88,9 @@ fn p2_malformed_receipt_is_rejected() {
         ("\"role\":\"genesis\"", "\"role\":\"genesis\",\"wit\":1"),
     ] {
         let bad = good.replacen(from, to, 1);
-        assert!(
-            matches!(parse_error(&bad), ReceiptError::Json(_)),
+        assert_matches!(
+            parse_error(&bad),
+            ReceiptError::Json(_),
             "{from}: {:?}",
             parse_error(&bad)
         );
@@ -102,24 +106,24 @@ fn p2_entries_must_be_unique_and_ordered() {
     let entries = fixture.entries(&fixture.signed(&["n1", "n3", "w"]));
     let mut doubled = entries.clone();
     doubled.push(entries.last().unwrap().clone());
-    assert!(matches!(
+    assert_matches!(
         parse_error(&receipt("threshold", &doubled)),
         ReceiptError::Order(_)
-    ));
+    );
     let mut swapped = entries;
     swapped.swap(1, 2);
-    assert!(matches!(
+    assert_matches!(
         parse_error(&receipt("threshold", &swapped)),
         ReceiptError::Order(_)
-    ));
+    );
     assert_eq!(parse_error(&receipt("threshold", &[])), ReceiptError::Count);
     let assemble = |entries| Receipt::assemble(ORIGIN, *policy().sha256(), REQUEST, entries);
     // The issuer does not need to sort the entries.
     assert!(assemble(swapped).is_ok());
-    assert!(matches!(
+    assert_matches!(
         assemble(doubled),
         Err(AssembleError::Form(ReceiptError::Order(_)))
-    ));
+    );
 }
 
 proptest! {

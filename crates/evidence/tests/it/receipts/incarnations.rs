@@ -1,5 +1,7 @@
 //! Receipts for restored data: attestations from before the restore have limited effect.
 
+use std::assert_matches;
+
 use eunoe_evidence::{
     AssembleError, AttestationError, Checkpoint, Clause, Failed, Grade, LogKey, Policy, Proof, Receipt,
     RequesterProof, SignedCheckpoint, verify,
@@ -71,15 +73,13 @@ fn p3_purge_attestations_do_not_survive_a_restore() {
 fn p3_epoch_attestations_do_not_carry_over_between_incarnations() {
     let fixture = LogFixture::in_full().before("erased", restored(2));
     let refused = assembled(entries(&fixture));
-    assert!(
-        matches!(
-            refused,
-            Err(AssembleError::Failed(Failed::Attestation {
-                node: 1,
-                error: AttestationError::FormerLife,
-                ..
-            }))
-        ),
+    assert_matches!(
+        refused,
+        Err(AssembleError::Failed(Failed::Attestation {
+            node: 1,
+            error: AttestationError::FormerLife,
+            ..
+        })),
         "{refused:?}"
     );
     // A permanent retirement applies to every incarnation.

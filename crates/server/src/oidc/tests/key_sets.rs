@@ -1,5 +1,7 @@
 //! Reading and reloading the issuer's keys.
 
+use std::assert_matches;
+
 use super::*;
 
 #[test]
@@ -114,8 +116,8 @@ fn ambiguous_or_unusable_key_sets_are_rejected() {
         fixture.publish(&[good.clone(), key]);
         let warnings = fixture.issuer().warnings();
         let expected = format!("key number 2 {problem}");
-        assert!(
-            matches!(&warnings[..], [only] if only.contains(&expected)),
+        assert_matches!(
+            &warnings[..], [only] if only.contains(&expected),
             "{warnings:?}"
         );
     }
@@ -139,10 +141,7 @@ fn keys_that_are_unusable_at_start_up_are_loaded_later() {
         }
         let issuer = Issuer::load_or_reject_all(&config);
         assert_eq!(issuer.verify(&token).err(), Some(TokenError::UnknownKey));
-        assert!(matches!(
-            issuer.reload(),
-            Ok(ReloadOutcome::StillInvalid) | Err(_)
-        ));
+        assert_matches!(issuer.reload(), Ok(ReloadOutcome::StillInvalid) | Err(_));
         std::fs::write(fixture.path(), &keys).unwrap();
         assert_eq!(issuer.reload().unwrap(), ReloadOutcome::Reloaded);
         assert!(issuer.verify(&token).is_ok());

@@ -2,6 +2,7 @@
 
 mod grants;
 
+use std::assert_matches;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::time::{Duration, SystemTime};
@@ -281,7 +282,7 @@ async fn a_new_authority_applies_immediately_and_closes_old_connections() {
     // so nothing changes yet.
     server.node.write(server.dir.path(), &Node::ca(&new));
     let error = server.material.reload(|_| false).unwrap_err();
-    assert!(matches!(error, TlsError::VerificationFailed(_)), "{error}");
+    assert_matches!(error, TlsError::VerificationFailed(_), "{error}");
     get("/whoami").await.unwrap();
     // With a certificate from the new authority, the connection opened under the old one is closed and no new
     // one is accepted.
@@ -353,7 +354,7 @@ async fn a_new_key_is_presented_once_it_is_announced() {
     server.node.issued = Node::new(&server.authority, 1).await.issued;
     server.node.write(server.dir.path(), &Node::ca(&server.authority));
     let error = server.material.reload(|_| false).unwrap_err();
-    assert!(matches!(error, TlsError::NotAnnounced));
+    assert_matches!(error, TlsError::NotAnnounced);
     let (_, new) = server.node.entry();
     let outcome = server.material.reload(|own| new.matches(own));
     assert_eq!(outcome.unwrap(), ReloadOutcome::Reloaded);
@@ -373,9 +374,9 @@ async fn a_node_does_not_start_with_another_nodes_certificate() {
     node.write(dir.path(), &Node::ca(&authority));
     assert!(TlsMaterial::load(&node.config(dir.path(), 1)).is_ok());
     let wrong_id = TlsMaterial::load(&node.config(dir.path(), 2)).unwrap_err();
-    assert!(matches!(wrong_id, TlsError::OtherNode(id) if id == node.id));
+    assert_matches!(wrong_id, TlsError::OtherNode(id) if id == node.id);
     let wrong_key = TlsMaterial::load(&other.config(dir.path(), 1)).unwrap_err();
-    assert!(matches!(wrong_key, TlsError::OtherKey));
+    assert_matches!(wrong_key, TlsError::OtherKey);
     for issued in [
         authority.renew(&node, 2000),
         authority.renew_as(&node, node.site.as_str(), 4095..4096),
@@ -383,7 +384,7 @@ async fn a_node_does_not_start_with_another_nodes_certificate() {
     ] {
         std::fs::write(dir.path().join("cert.pem"), issued.cert).unwrap();
         let error = TlsMaterial::load(&node.config(dir.path(), 1)).unwrap_err();
-        assert!(matches!(error, TlsError::VerificationFailed(_)), "{error}");
+        assert_matches!(error, TlsError::VerificationFailed(_), "{error}");
     }
     std::fs::write(dir.path().join("ca.pem"), "no pem").unwrap();
     let error = TlsMaterial::load(&node.config(dir.path(), 1)).unwrap_err();
@@ -456,8 +457,8 @@ async fn joined_authorities_are_all_trusted_and_an_unusable_key_names_its_cause(
     assert!(problem().ends_with("does not exist"), "{}", problem());
     std::fs::write(&config.tls.key, key + &other.serialize_pem()).unwrap();
     let warnings = eunoe_server::tls::ignored_in_files(&config);
-    assert!(
-        matches!(&warnings[..], [only] if only.ends_with("a second private key")),
+    assert_matches!(
+        &warnings[..], [only] if only.ends_with("a second private key"),
         "{warnings:?}"
     );
 }

@@ -1,5 +1,7 @@
 //! Cancellation of erasures.
 
+use std::assert_matches;
+
 use eunoe_core::control::{
     self, Command, ErasureState, KeyOutcome, KeyState, Rejection, Reply, RequestErasure, Stage,
 };
@@ -241,7 +243,7 @@ fn cancellation_aborts_an_attempt_but_fails_after_the_switch() {
     assert_eq!(group.cancel(third), Reply::Done);
     group.switch();
     assert_eq!(group.cancel(other), TOO_LATE);
-    assert!(matches!(group.erasure(other).state, ErasureState::Rekeyed { .. }));
+    assert_matches!(group.erasure(other).state, ErasureState::Rekeyed { .. });
     assert_eq!(group.state(kid(0)), KeyState::Active);
 }
 

@@ -1,6 +1,8 @@
 //! Individual paths through the erasure states that are larger or more specific than those that random
 //! histories reach.
 
+use std::assert_matches;
+
 use eunoe_core::control::{
     self, Command, EpochLeafRow, ErasureState, KeyOutcome, KeyState, Page, PageName, Rejection, Reply,
     RequestErasure, StartEpoch,
@@ -131,7 +133,7 @@ fn two_person_erasure_is_fenced_only_by_the_second_request() {
     );
     assert_eq!(group.propose(&request(id, kid(0), 3, true)), erasure_exists(id));
     assert_eq!(group.erasure(id).state, ErasureState::Fenced);
-    assert!(matches!(group.state(kid(0)), KeyState::Fenced { erasure, .. } if erasure == id));
+    assert_matches!(group.state(kid(0)), KeyState::Fenced { erasure, .. } if erasure == id);
 }
 
 #[test]
@@ -354,7 +356,7 @@ fn erasure_is_destroyed_when_the_last_holder_attests() {
     assert_eq!(missing(&group), [NodeId(1), NodeId(2), NodeId(3)]);
     for node in [1, 3] {
         assert_eq!(group.attest(node, 1), Reply::Done);
-        assert!(matches!(group.erasure(id).state, ErasureState::Rekeyed { .. }));
+        assert_matches!(group.erasure(id).state, ErasureState::Rekeyed { .. });
     }
     assert_eq!(missing(&group), [NodeId(2)]);
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(2))), Reply::Done);

@@ -1,5 +1,7 @@
 //! A suspended node remains a member, but receives no root and no share.
 
+use std::assert_matches;
+
 use eunoe_core::control::{self, Command, Readmit, Rejection, Reply, Suspend, SuspensionReason};
 use eunoe_types::{NodeId, TimeMs};
 
@@ -97,10 +99,10 @@ fn erasure_requests_survive_the_suspension_of_all_nodes() {
     }
     // Erasure requests are still recorded, although no node can carry them out.
     let erasure = crate::control::group::erasure_id(0);
-    assert!(matches!(
+    assert_matches!(
         group.propose(&request(erasure, kid(0), 1, false)),
         Reply::Erasure { created: true, .. }
-    ));
+    );
     assert_eq!(
         group.start_rekey(vec![kid(0)], Vec::new()),
         Reply::Rejected(Rejection::NoSuchNode)

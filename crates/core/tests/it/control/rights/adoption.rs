@@ -1,5 +1,7 @@
 //! Keys that are erased with their adopter.
 
+use std::assert_matches;
+
 use eunoe_core::control::{self, Command, KeyState, Rejection, Reply, RequestErasure};
 use eunoe_types::Kid;
 
@@ -23,7 +25,7 @@ fn erasing_the_adopter_erases_the_dependent() {
     let mut group = adopted();
     group.propose(&erase(0));
     rekey(&mut group, vec![kid(0), kid(1)]);
-    assert!(matches!(group.state(kid(1)), KeyState::Erased { .. }));
+    assert_matches!(group.state(kid(1)), KeyState::Erased { .. });
     assert_eq!(count(&group.rows, 0x96), 0);
     assert_valid(&group);
 }
@@ -46,7 +48,7 @@ fn erasing_the_dependent_keeps_the_adopter_and_ends_the_adoption() {
 fn cancellation_reinstates_the_dependent() {
     let mut group = adopted();
     group.propose(&erase(0));
-    assert!(matches!(group.state(kid(1)), KeyState::Fenced { .. }));
+    assert_matches!(group.state(kid(1)), KeyState::Fenced { .. });
     assert_eq!(group.cancel(erasure_id(0)), Reply::Done);
     group.propose(&Command::ExpandErasure(erasure_id(0)));
     assert_eq!(group.state(kid(1)), KeyState::Active);
