@@ -154,10 +154,7 @@ pub(super) struct LimitsFile {
     /// Messages per second per tenant on this node: 1 to 10,000,000.
     tenant_messages_per_second: Option<u32>,
     /// Has no effect, because rounds adapt to the load.
-    #[expect(
-        dead_code,
-        reason = "a node must not refuse its configuration in the middle of an upgrade"
-    )]
+    #[expect(dead_code, reason = "the manual of 0.4.0 shows it")]
     round_interval_ms: Option<u32>,
     /// Proposals per group that may await a reply: 1 to 1,048,576.
     proposals_in_flight: Option<usize>,
