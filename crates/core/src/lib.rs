@@ -22,7 +22,7 @@ mod state_view;
 mod table;
 mod txn;
 
-use capability::Capability;
+pub(crate) use capability::Capability;
 pub use capability::{CLUSTER_VERSION, VERSION_FLOOR};
 pub use machine::{AppendedRow, Applied, Effect, Machine};
 pub use shards::{ShardMap, ShardRange};

@@ -60,7 +60,7 @@ async fn a_link_that_stops_answering_is_replaced() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn peers_that_refuse_links_get_a_stream_for_each_group() {
     let mut cluster = MemCluster::empty(config());
-    cluster.net.answer_as_earlier_release();
+    cluster.net.refuse_links();
     for id in 1..=3 {
         cluster.open(id).await;
     }

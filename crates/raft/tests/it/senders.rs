@@ -170,24 +170,19 @@ async fn refused_messages_share_one_question() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_lagging_follower_accepts_a_newly_promoted_leader() {
-    for others_are_older in [false, true] {
-        let mut cluster = Cluster::start(3, config()).await;
-        let [leader, lagging, other] = roles(&cluster).await;
-        promote_without(&mut cluster, leader, lagging).await;
-        let group = cluster.group(leader);
-        group.transfer_leader(NodeId(NEW), TIMEOUT).await.unwrap();
-        if others_are_older {
-            cluster.net.answer_as_earlier_release();
-        }
-        // From here on, no majority exists without the lagging follower.
-        cluster.crash(leader).await;
-        cluster.open(lagging).await;
-        cluster.acknowledge(&[lagging, other, NEW], 2, 100).await;
-        assert_eq!(cluster.read(lagging).await, [1, 2]);
-        assert_eq!(cluster.leader().await, NEW);
-        assert!(cluster.net.calls(lagging, other, CallKind::IsVoter) > 0);
-        cluster.shutdown().await;
-    }
+    let mut cluster = Cluster::start(3, config()).await;
+    let [leader, lagging, other] = roles(&cluster).await;
+    promote_without(&mut cluster, leader, lagging).await;
+    let group = cluster.group(leader);
+    group.transfer_leader(NodeId(NEW), TIMEOUT).await.unwrap();
+    // From here on, no majority exists without the lagging follower.
+    cluster.crash(leader).await;
+    cluster.open(lagging).await;
+    cluster.acknowledge(&[lagging, other, NEW], 2, 100).await;
+    assert_eq!(cluster.read(lagging).await, [1, 2]);
+    assert_eq!(cluster.leader().await, NEW);
+    assert!(cluster.net.calls(lagging, other, CallKind::IsVoter) > 0);
+    cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -47,7 +47,7 @@ async fn an_unreachable_peer_is_retried_about_once_a_second() {
     let mut number = 0;
     let mut attempts = Vec::new();
     for _ in 0..3 {
-        let stream_count = || net.streams(1, ABSENT) + net.streams(2, ABSENT);
+        let stream_count = || net.streams_of(1, ABSENT, GROUP) + net.streams_of(2, ABSENT, GROUP);
         let before = stream_count();
         let mut stored = 0;
         for _ in 0..100 {

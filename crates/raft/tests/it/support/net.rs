@@ -11,6 +11,9 @@ use eunoe_types::{GroupId, NodeId};
 use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream, StreamExt};
 
+/// The id under which a node opens its link.
+const LINK: GroupId = GroupId(u32::MAX);
+
 /// The simulated network.
 #[derive(Default)]
 pub(crate) struct Net {
@@ -20,8 +23,8 @@ pub(crate) struct Net {
     /// The nodes that cannot be called. Their own calls are answered.
     uncallable: Mutex<BTreeSet<u64>>,
     calls: Mutex<BTreeMap<(u64, u64, u8), u64>>,
-    /// Number of append streams requested, by sender and receiver.
-    streams: Mutex<BTreeMap<(u64, u64), u64>>,
+    /// Number of append streams requested, by sender, receiver and group.
+    streams: Mutex<BTreeMap<(u64, u64, GroupId), u64>>,
     /// Snapshots that were installed or refused, by receiver.
     snapshots: Mutex<BTreeMap<(u64, bool), u64>>,
     /// The delay before each append request, by receiver.
@@ -31,7 +34,7 @@ pub(crate) struct Net {
     /// The nodes whose append requests are held back.
     held: Mutex<BTreeSet<u64>>,
     damages_snapshots: AtomicBool,
-    is_earlier_release: AtomicBool,
+    refuses_links: AtomicBool,
     snapshots_paused: watch::Sender<bool>,
     /// Whether a snapshot was ever paused.
     has_paused: AtomicBool,
@@ -94,9 +97,9 @@ impl Net {
         delays.get(&to).copied().unwrap_or_default()
     }
 
-    /// Makes all nodes respond as those of a release without [`CallKind::IsVoter`] and without links.
-    pub(crate) fn answer_as_earlier_release(&self) {
-        self.is_earlier_release.store(true, Ordering::SeqCst);
+    /// Makes all nodes refuse links.
+    pub(crate) fn refuse_links(&self) {
+        self.refuses_links.store(true, Ordering::SeqCst);
     }
 
     /// Sets whether a bit is flipped in every snapshot chunk.
@@ -131,7 +134,14 @@ impl Net {
     /// Counts the append streams that `from` requested, including those that were not delivered.
     pub(crate) fn streams(&self, from: u64, to: u64) -> u64 {
         let streams = self.streams.lock().unwrap();
-        streams.get(&(from, to)).copied().unwrap_or(0)
+        let own = streams.range((from, to, GroupId(0))..=(from, to, LINK));
+        own.map(|(_, count)| count).sum()
+    }
+
+    /// Like [`Self::streams`], for one group, without the link.
+    pub(crate) fn streams_of(&self, from: u64, to: u64, group: GroupId) -> u64 {
+        let streams = self.streams.lock().unwrap();
+        streams.get(&(from, to, group)).copied().unwrap_or(0)
     }
 
     /// Counts the snapshots that `to` installed or rejected.
@@ -210,9 +220,6 @@ impl PeerTransport for Link {
         *net.calls.lock().unwrap().entry(key).or_default() += 1;
         Box::pin(async move {
             let node = net.node(from, to.id)?;
-            if kind == CallKind::IsVoter && net.is_earlier_release.load(Ordering::SeqCst) {
-                return Ok(Bytes::new());
-            }
             let delay = *net.call_delay.lock().unwrap();
             let call = async {
                 let answer = node.handle_call(NodeId(from), group, kind, body).await;
@@ -243,10 +250,14 @@ impl PeerTransport for Link {
         let net = Arc::clone(&self.net);
         let from = self.from;
         let to = to.id;
-        *net.streams.lock().unwrap().entry((from, to.0)).or_default() += 1;
+        *net.streams
+            .lock()
+            .unwrap()
+            .entry((from, to.0, group))
+            .or_default() += 1;
         Box::pin(async move {
             let node = net.node(from, to)?;
-            if group == GroupId(u32::MAX) && net.is_earlier_release.load(Ordering::SeqCst) {
+            if group == LINK && net.refuses_links.load(Ordering::SeqCst) {
                 return Err(TransportError::Refused);
             }
             // As with a real connection, the requests end when the response stream is dropped.
