@@ -8,8 +8,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::process::Command;
 
-use super::output::without_later_keys;
-use super::{Cli, Release, THIRD_APPEND, stdout_of};
+use super::{Cli, Release, THIRD_APPEND, assert_same, stdout_of};
 use crate::erasure::SHORT_LEASE;
 use crate::operations::upgrade::run_from_now_on;
 use crate::restore::to_directory;
@@ -124,20 +123,34 @@ impl ReleasedData {
         ]
     }
 
-    /// Compares a result of [`Self::read`] with the release's. The erased conversation may have lost its rows by now,
-    /// which leaves exactly its positions.
+    /// Compares a result of [`Self::read`] with the release's. The erased conversation may have lost its rows by now.
+    /// If the release had deleted them, a restore brings them back for a while, without their content.
     fn assert_unchanged(&self, read: &[Vec<Value>]) {
-        let read = without_later_keys(&read, &self.expected);
+        let mut read = read.to_vec();
         let mut expected = self.expected.clone();
-        if read[1] != json!(expected[1]) {
-            let last = expected[1].last().unwrap()["time_ms"].clone();
-            for (seq, message) in (1u64..).zip(&mut expected[1]) {
-                let id = format!("{}{seq:016x}", &self.erased_id[..16]);
-                *message =
-                    json!({"from": "visitor", "id": id, "seq": seq, "state": "ERASED", "time_ms": last});
+        if read[1] == self.positions(&read[1]) {
+            expected[1] = self.positions(&expected[1]);
+        } else if expected[1] == self.positions(&expected[1]) {
+            for key in ["text", "author", "attachments"] {
+                assert!(
+                    read[1].iter().all(|message| message[key].is_null()),
+                    "{:?}",
+                    read[1]
+                );
             }
+            read[1] = self.positions(&read[1]);
         }
-        assert_eq!(read, json!(expected));
+        assert_same(&read, &expected);
+    }
+
+    /// What is left of the erased conversation's messages once its rows are deleted.
+    fn positions(&self, messages: &[Value]) -> Vec<Value> {
+        let last = &messages.last().unwrap()["time_ms"];
+        let position = |seq: usize| {
+            let id = format!("{}{seq:016x}", &self.erased_id[..16]);
+            json!({"from": "visitor", "id": id, "seq": seq, "state": "ERASED", "time_ms": last})
+        };
+        (1..=messages.len()).map(position).collect()
     }
 
     /// Checks the files of these stopped nodes, starts this build on them, and compares what each returns. Each must

@@ -6,7 +6,7 @@ use super::data::ReleasedData;
 use super::{Cli, Release, assert_same, shop};
 
 const CONSENTS: &str = "subject,purpose,state,time,notice,method,evidence
-anna,marketing,consented,2024-03-04 09:15,old-form,checkbox,record 5512
+anna,marketing,consented,2024-03-04 09:15,chat,checkbox,record 5512
 ";
 
 const WRITES: &[&str] = &[

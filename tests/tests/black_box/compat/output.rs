@@ -19,15 +19,6 @@ pub(super) fn key_paths(value: &Value, prefix: &str) -> BTreeSet<String> {
     nested.chain([prefix.to_owned()]).collect()
 }
 
-/// Returns `read` without the keys that later releases have added. A key that the release printed for any item of a list
-/// stays in all of them, so that the text of an erased message would be noticed.
-pub(super) fn without_later_keys(read: &impl Serialize, released: &impl Serialize) -> Value {
-    let known = key_paths(&serde_json::to_value(released).unwrap(), "");
-    let mut read = serde_json::to_value(read).unwrap();
-    retain(&mut read, "", &known);
-    read
-}
-
 fn retain(value: &mut Value, prefix: &str, known: &BTreeSet<String>) {
     match value {
         Value::Object(map) => map.retain(|key, child| {
@@ -44,11 +35,12 @@ fn retain(value: &mut Value, prefix: &str, known: &BTreeSet<String>) {
     }
 }
 
-/// Asserts that this build prints what the release did, apart from later keys.
+/// Asserts that this build prints what the release did, apart from the keys that later releases have added. A key that
+/// the release printed for any item of a list counts in all of them, so that an erased message's text is noticed.
 #[track_caller]
 pub(super) fn assert_same(read: &impl Serialize, released: &impl Serialize) {
-    assert_eq!(
-        without_later_keys(read, released),
-        serde_json::to_value(released).unwrap()
-    );
+    let released = serde_json::to_value(released).unwrap();
+    let mut read = serde_json::to_value(read).unwrap();
+    retain(&mut read, "", &key_paths(&released, ""));
+    assert_eq!(read, released);
 }
