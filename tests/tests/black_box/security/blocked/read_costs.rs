@@ -35,7 +35,7 @@ const JOBS: &str = "\
     report::report_destination resume::resume_changes screen::run send::announce_quarantines \
     send::report_findings services::report_health split::follow_table probe::probe_voters \
     steering::steer_leaders tasks::report tls_key::follow_keys upload_gc::drop_stale_uploads \
-    lost_vaults::decommission vault_copies::report verify::verify_attempts version::raise_version";
+    lost_vaults::decommission vault_copies::report verify::verify_attempts version::reach";
 
 /// The jobs and calls whose cost grows, and why (docs/design/scale.md#what-reads-everything).
 const GROWING: [(&str, &str); 7] = [
