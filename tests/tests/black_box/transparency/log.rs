@@ -26,10 +26,11 @@ async fn all_nodes_serve_the_same_log_and_it_verifies_offline() {
     for number in 0..150 {
         create(&client, &format!("person-{number}")).await;
     }
+    // This precedes the erasure, whose audit event reaches the log up to ten seconds later.
+    assert_messages_leave_no_trace(&cluster, &client).await;
     create_chat(&client, "anna").await;
     let erasure = erase(&client, subject("anna", true)).await;
     crate::erasure::until_full_grade(&client, &erasure.id).await;
-    assert_messages_leave_no_trace(&cluster, &client).await;
 
     let temp_dir = tempfile::tempdir().unwrap();
     let policy = temp_dir.path().join("policy");
