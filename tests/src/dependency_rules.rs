@@ -9,6 +9,7 @@ use crate::packages::{Dependency, Package};
 /// product crate depends on the server.
 pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("eunoe-types", &[]),
+    ("eunoe-boxed", &[]),
     ("eunoe-merkle", &[]),
     ("eunoe-proto", &[]),
     ("eunoe-http", &["eunoe-types"]),
@@ -35,6 +36,7 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "eunoe-cluster",
         &[
+            "eunoe-boxed",
             "eunoe-backup",
             "eunoe-core",
             "eunoe-crypto",
@@ -51,6 +53,7 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "eunoe-chat",
         &[
+            "eunoe-boxed",
             "eunoe-cluster",
             "eunoe-core",
             "eunoe-crypto",
@@ -64,6 +67,7 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "eunoe-desk",
         &[
+            "eunoe-boxed",
             "eunoe-chat",
             "eunoe-cluster",
             "eunoe-core",
@@ -78,6 +82,7 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "eunoe-rights",
         &[
+            "eunoe-boxed",
             "eunoe-chat",
             "eunoe-cluster",
             "eunoe-core",
@@ -94,6 +99,7 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "eunoe-node",
         &[
+            "eunoe-boxed",
             "eunoe-chat",
             "eunoe-cluster",
             "eunoe-core",

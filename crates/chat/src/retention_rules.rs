@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::clock::readings::Clocks;
 use eunoe_core::control::{self, Command, PutRetention, Rejection, Reply, RetentionRow};
@@ -51,6 +52,7 @@ pub struct RetentionService {
 
 impl RetentionService {
     /// Sets the rule of a class, creating the class if it does not exist.
+    #[boxed]
     pub async fn put_retention(&self, tenant: &TenantId, new: NewRetention) -> ApiResult<RetentionView> {
         self.context.quota.take(tenant, 1)?;
         // Create the tenant if needed: a controller may set a rule before the first write.
@@ -92,6 +94,7 @@ impl RetentionService {
     }
 
     /// Returns the rules of all of a tenant's classes, the default class first.
+    #[boxed]
     pub async fn retentions(&self, tenant: &TenantId) -> ApiResult<Vec<RetentionView>> {
         let tenant = self.context.known_tenant(tenant).await?.key().kid();
         self.retention_rules(&tenant).await

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::{Caller, Reader};
 use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::gate::permit::Involvement;
@@ -117,6 +118,7 @@ impl DeskService {
     }
 
     /// Makes a closed conversation accept messages again.
+    #[boxed]
     pub async fn reopen(&self, target: Target<'_>, caller: &Caller) -> ApiResult<ConversationView> {
         retry_conflicts(|| self.try_reopen(target, caller)).await
     }
@@ -162,6 +164,7 @@ impl DeskService {
     }
 
     /// Adds a participant, or restores one who was removed.
+    #[boxed]
     pub async fn add_participant(
         &self,
         target: Target<'_>,
@@ -185,6 +188,7 @@ impl DeskService {
     }
 
     /// Replaces a conversation's assignee, or with `None` ends the assignment.
+    #[boxed]
     pub async fn assign(
         &self,
         target: Target<'_>,
@@ -274,6 +278,7 @@ impl DeskService {
     }
 
     /// Ends a participant's access.
+    #[boxed]
     pub async fn remove_participant(
         &self,
         target: Target<'_>,

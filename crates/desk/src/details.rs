@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::{Caller, Reader};
 use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::gate::masking::Masking;
@@ -129,6 +130,7 @@ fn leave_out(change: &mut UpdateConversationRequest, lost: &BTreeSet<u64>) {
 
 impl DeskService {
     /// Changes a conversation's title, labels and custom fields.
+    #[boxed]
     pub async fn update_conversation(
         &self,
         target: Target<'_>,
@@ -300,6 +302,7 @@ impl DeskService {
     }
 
     /// Advances a participant's read marker to a message as the caller numbers it, or with 0 to the newest.
+    #[boxed]
     pub async fn mark_read(
         &self,
         target: Target<'_>,

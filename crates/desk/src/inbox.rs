@@ -1,5 +1,6 @@
 //! Lists a page of an inbox.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::{Caller, Reader};
 use eunoe_chat::messaging::page_size::RESPONSE_BYTES_MAX;
 use eunoe_chat::page_token::{decode_cursor, encode_cursor, invalid_token};
@@ -72,6 +73,7 @@ impl DeskService {
     }
 
     /// Returns a page of an inbox.
+    #[boxed]
     pub async fn list_inbox(
         &self,
         tenant_id: &TenantId,

@@ -1,5 +1,6 @@
 //! Lists a person's conversations as they see them, each with its preview and its unread messages.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::{Caller, Reader};
 use eunoe_chat::ledger::capture::Reading;
 use eunoe_chat::messaging::activity;
@@ -27,6 +28,7 @@ fn is_own(view: &EncryptedView, reader: Viewer) -> bool {
 
 impl DeskService {
     /// Returns a page and the token of the next. The caller must be permitted to name the person.
+    #[boxed]
     pub async fn list_summaries(
         &self,
         tenant_id: &TenantId,

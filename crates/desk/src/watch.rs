@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::{Caller, Reader};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{HeadOf, HeadRow};
@@ -101,6 +102,7 @@ impl InboxWatches {
     }
 
     /// Follows an inbox.
+    #[boxed]
     pub async fn watch_inbox(
         &self,
         tenant_id: &TenantId,

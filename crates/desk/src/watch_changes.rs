@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::{Caller, Reader};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_proto::desk::{ChangedConversation, WatchChangesRequest, WatchChangesResponse};
@@ -87,6 +88,7 @@ impl DeskService {
     }
 
     /// Follows all changes of a tenant's conversations.
+    #[boxed]
     pub async fn watch_changes(
         self: &Arc<Self>,
         tenant_id: &TenantId,

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::CallContext;
 use eunoe_chat::services::ServiceState;
 use eunoe_cluster::backup::setup::{self, BackupHandle};
@@ -208,6 +209,7 @@ impl Node {
     }
 
     /// Starts the groups.
+    #[boxed]
     pub async fn start(&self) -> Result<(), NodeError> {
         let shared = &self.shared;
         let starting = |what| shared.health.set(HealthState::Starting(what));
@@ -234,6 +236,7 @@ impl Node {
 
     /// Bootstraps or joins the cluster, and waits for the [version floor](eunoe_core::VERSION_FLOOR). Only what a quorum of
     /// the control group needs runs before that. The node can then report the cluster's status and forward operator requests.
+    #[boxed]
     pub async fn join(&self) -> Result<(), NodeError> {
         let shared = &self.shared;
         let starting = |what| shared.health.set(HealthState::Starting(what));
@@ -270,6 +273,7 @@ impl Node {
 
     /// Completes start-up, until the node can serve content or, as a recovery holder, store its share. This
     /// may take a long time: a sealed cluster waits for an operator to unseal it.
+    #[boxed]
     pub async fn unseal(&self) -> Result<(), NodeError> {
         let shared = &self.shared;
         let starting = |what| shared.health.set(HealthState::Starting(what));
@@ -383,6 +387,7 @@ impl Node {
     }
 
     /// Stops the groups. The node must keep responding to peers in the meantime.
+    #[boxed]
     pub async fn shutdown(&self) {
         self.shared.release_groups();
         self.raft.shutdown().await;

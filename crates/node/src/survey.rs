@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::groups::Groups;
 use eunoe_cluster::peer::outcome::PeerState;
@@ -27,12 +28,14 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub type Probed = (NodeRow, Option<PeerState>);
 
 /// Catches up with the control group, and returns whether that failed.
+#[boxed]
 pub async fn is_outdated(shared: &NodeContext, groups: &Groups) -> bool {
     shared.leader_of(groups.control()).is_none()
         || groups.control().read_barrier(PROBE_TIMEOUT).await.is_err()
 }
 
 /// Returns the state of a member that responds.
+#[boxed]
 pub async fn probe(shared: &NodeContext, rollbacks: &Rollbacks, row: &NodeRow) -> Option<PeerState> {
     // A quarantined node counts for no quorum and no share, even while it still responds.
     if !row.state.is_admitted() || rollbacks.is_quarantined(row.id) {
@@ -45,6 +48,7 @@ pub async fn probe(shared: &NodeContext, rollbacks: &Rollbacks, row: &NodeRow) -
 }
 
 /// Probes all nodes.
+#[boxed]
 pub async fn probe_all(
     shared: &NodeContext,
     groups: &Groups,
@@ -56,6 +60,7 @@ pub async fn probe_all(
 }
 
 /// Returns the facts, unless no majority confirms this node's state or the cluster is not bootstrapped.
+#[boxed]
 pub async fn current_facts(shared: &NodeContext, rollbacks: &Rollbacks) -> Result<Option<Facts>, Fault> {
     let Ok(groups) = shared.groups() else {
         return Ok(None);
@@ -68,6 +73,7 @@ pub async fn current_facts(shared: &NodeContext, rollbacks: &Rollbacks) -> Resul
 }
 
 /// Asks the responding nodes for their replicas, and combines that with the control group's state.
+#[boxed]
 pub async fn facts(shared: &NodeContext, groups: &Groups, nodes: &[Probed]) -> Result<Facts, Fault> {
     let states = Vec::from_iter(nodes.iter().filter_map(|(_, state)| state.as_ref()));
     let roots = groups.control().with_view(|view| roots(view, &states))??;

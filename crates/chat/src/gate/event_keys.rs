@@ -1,5 +1,6 @@
 //! The keys of the pseudonyms by which audit events name a person (ADR 0071).
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_crypto::EventKey;
 use eunoe_types::{Kid, TenantId};
@@ -37,6 +38,7 @@ impl PolicyGate {
     }
 
     /// Returns the keys that find a person's events, in one tenant or with `None` in all.
+    #[boxed]
     pub async fn keys_to_find_events(
         &self,
         scope: Option<&TenantId>,
@@ -57,6 +59,7 @@ impl PolicyGate {
     }
 
     /// Like [`keys_to_tag`](Self::keys_to_tag), in one tenant or with `None` in each.
+    #[boxed]
     pub async fn keys_to_tag_in(&self, scope: Option<&TenantId>, subject: &str) -> ApiResult<Vec<EventKey>> {
         let mut keys = Vec::new();
         for tenant in self.tenants_in(scope).await? {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_types::{Kid, TenantId};
 
@@ -40,6 +41,7 @@ impl PolicyGate {
     }
 
     /// Returns the names that must be revoked with a token's subject, in one tenant or with `None` in all.
+    #[boxed]
     pub async fn names_to_revoke(
         &self,
         scope: Option<&TenantId>,

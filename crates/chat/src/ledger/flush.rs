@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::node_error::NodeError;
 use eunoe_core::control::{self, KeyState};
@@ -75,6 +76,7 @@ type DayKeys = BTreeMap<Kid, Option<Kid>>;
 impl AccessLedger {
     /// Stores this node's buffered reads and all counts. What fails stays in the buffer. Do not cancel it unless the node is
     /// stopping.
+    #[boxed]
     pub async fn flush_ledger(&self) -> ApiResult<()> {
         loop {
             let pending = self.buffer.pending();

@@ -1,6 +1,7 @@
 //! Lists a person's conversations by their last activity. A person has few, so each call sorts them, and no write
 //! maintains an index.
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::DataGroup;
 use eunoe_core::data::ActivityOf;
@@ -90,6 +91,7 @@ impl ChatService {
     }
 
     /// Like [`Self::list_conversations`], newest activity first. It fails if the person's data may not be processed.
+    #[boxed]
     pub async fn list_conversations_by_activity(
         &self,
         tenant: &TenantId,

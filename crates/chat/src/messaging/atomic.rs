@@ -1,5 +1,6 @@
 //! Appends several messages to one conversation, all or none.
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::COMMAND_BYTES;
 use eunoe_core::data::{self, Batch, Operation, Rejection, Reply};
@@ -57,6 +58,7 @@ fn encode(
 
 impl ChatService {
     /// Appends messages, if `expected_head` is absent or is their conversation's last message.
+    #[boxed]
     pub async fn append_atomically(
         &self,
         tenant: &TenantId,

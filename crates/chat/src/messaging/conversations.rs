@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::SubmitError;
 use eunoe_core::control;
@@ -88,6 +89,7 @@ impl ChatService {
     }
 
     /// Returns one conversation.
+    #[boxed]
     pub async fn get_conversation(
         &self,
         tenant: &TenantId,
@@ -102,6 +104,7 @@ impl ChatService {
     }
 
     /// Closes a conversation.
+    #[boxed]
     pub async fn close_conversation(
         &self,
         tenant: &TenantId,
@@ -143,6 +146,7 @@ impl ChatService {
     /// Lists the conversations that a subject participates in or that have parts about the subject, starting
     /// after a token. Omits those that lack the purpose and those that `reader` may not read. A page ends
     /// early if it would exceed the byte limit of a message page. Also returns the next page's token.
+    #[boxed]
     pub async fn list_conversations(
         &self,
         tenant: &TenantId,

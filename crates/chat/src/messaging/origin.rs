@@ -1,6 +1,7 @@
 //! Remembers which conversation or person each record of an import file became, so that importing the file again does
 //! not bring back what was erased. Only a keyed hash of the origin is stored.
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control;
 use eunoe_core::data::ParticipantsOf;
@@ -123,6 +124,7 @@ impl ChatService {
     }
 
     /// Adds to the view of an imported conversation whose removal was lost with the conversation.
+    #[boxed]
     pub async fn add_lost_removals(&self, view: &mut ConversationView) -> ApiResult<()> {
         let groups = &self.context.groups;
         let id = view.id;

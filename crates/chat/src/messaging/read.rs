@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{MessageAt, MessageRef, MessagesFrom, Page, PageAndHead, Start};
 use eunoe_keyring::Tenant;
@@ -57,6 +58,7 @@ pub struct MessagePage {
 
 impl ChatService {
     /// Returns one message.
+    #[boxed]
     pub async fn message(
         &self,
         tenant: &TenantId,
@@ -85,6 +87,7 @@ impl ChatService {
     }
 
     /// Returns a page of messages.
+    #[boxed]
     pub async fn messages(
         &self,
         tenant: &TenantId,

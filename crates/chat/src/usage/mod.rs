@@ -5,6 +5,7 @@ pub(crate) mod tasks;
 
 use std::sync::Arc;
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_proto::policy::{ListUsageRequest, ListUsageResponse, Usage};
 use eunoe_proto::record::StoredUsage;
@@ -25,6 +26,7 @@ pub struct UsageService {
 
 impl UsageService {
     /// Returns a page of all tenants.
+    #[boxed]
     pub async fn list(&self, request: &ListUsageRequest) -> ApiResult<ListUsageResponse> {
         let (tenants, next_page_token) = self.context.named_tenants(&request.page_token).await?;
         let measuring = request.measure && !self.requests.measured().await;
@@ -37,6 +39,7 @@ impl UsageService {
     }
 
     /// Sets or removes a quota. The responding nodes enforce it when this returns.
+    #[boxed]
     pub async fn set_quota(&self, tenant: &TenantId, bytes: Option<u64>) -> ApiResult<Usage> {
         self.context.keys.barrier().await?;
         let kid = self.context.tenant(tenant).await?.key().kid();

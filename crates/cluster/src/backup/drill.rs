@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use eunoe_backup::{Part, SetManifest, newest_if_damaged};
+use eunoe_boxed::boxed;
 use eunoe_core::control::{self, BackupSetKind};
 use eunoe_core::invariant::Pass;
 use eunoe_core::{StateView, data};
@@ -59,6 +60,7 @@ impl Backups {
     /// FAILED_PRECONDITION with the reason why a restore would be refused, `NO_SPACE` if the backup sets do
     /// not fit in addition to the node's own files, or `DRILL_BROKE`; DATA_LOSS if they are damaged; ABORTED
     /// `DRILL_UNDER_WAY` if this node is already running a drill.
+    #[boxed]
     pub async fn drill(&self, read: &AtomicU64) -> ApiResult<DrillReport> {
         let started = Instant::now();
         let Ok(guard) = Arc::clone(&self.drilling).try_lock_owned() else {

@@ -2,6 +2,7 @@
 //! epochs and log indexes overlap, but none of its sets can be restored with these keys.
 
 use eunoe_backup::{ListedBackupSet, SetManifest};
+use eunoe_boxed::boxed;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, BackupSetKind};
 use eunoe_types::Fault;
@@ -21,6 +22,7 @@ pub fn is_of_former_cluster(
 
 impl Backups {
     /// Lists the cluster's backup sets, data before keys, newest first.
+    #[boxed]
     pub async fn list(&self) -> ApiResult<Vec<(BackupSetKind, ListedBackupSet)>> {
         let mut all = Vec::new();
         for kind in BackupSetKind::ALL {

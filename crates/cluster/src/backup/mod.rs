@@ -31,6 +31,7 @@ use eunoe_backup::{
     BackupError, Destination, DestinationLocation, Header, SetManifest, Source, Stored, UploadId,
     WrittenBackupSet,
 };
+use eunoe_boxed::boxed;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, BackupSetKind, Command, RecordBackup, Rejection, Reply};
 use eunoe_core::placement::Site;
@@ -158,6 +159,7 @@ impl Backups {
     /// FAILED_PRECONDITION `PLACEMENT` if the policy does not allow the destination's site; ABORTED
     /// `BACKUP_UNDER_WAY` if this node is already creating a backup; UNAVAILABLE `BACKUP_DESTINATION` if a
     /// request to the destination fails, or its directory has vanished or is not mounted.
+    #[boxed]
     pub async fn create(&self, written: &AtomicU64) -> ApiResult<(Vec<CreatedBackup>, Vec<String>)> {
         let Ok(_guard) = self.create_lock.try_lock() else {
             return Err(ApiError {
@@ -234,6 +236,7 @@ impl Backups {
     }
 
     /// Reads what a restore could use.
+    #[boxed]
     pub async fn inventory(&self) -> ApiResult<Inventory> {
         // The key trees are saved last, so they are read last. An export may be recorded meanwhile.
         let before = self.control().with_view(control::last_export)??;

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use eunoe_backup::{BackupError, Header, Part, Source};
+use eunoe_boxed::boxed;
 use eunoe_core::ShardMap;
 use eunoe_core::control::{self, GroupPhase, GroupReplicas};
 use eunoe_proto::peer::{UploadPartRequest, UploadPartResponse};
@@ -147,6 +148,7 @@ impl Backups {
     }
 
     /// Uploads this node's replica for the backup set that `from` has started. `None` if the upload failed.
+    #[boxed]
     pub async fn upload_part(
         &self,
         from: NodeId,

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use eunoe_backup::{Header, ListedBackupSet, SetManifest};
+use eunoe_boxed::boxed;
 use eunoe_core::control::{self, BackupSetKind, GenesisRow};
 use eunoe_types::{Fault, TimeMs};
 
@@ -20,6 +21,7 @@ impl Backups {
     /// # Errors
     ///
     /// FAILED_PRECONDITION `NO_BACKUP` if there is no restorable backup, in which case nothing is removed.
+    #[boxed]
     pub async fn prune(&self, keep: usize, removed: &AtomicU64) -> ApiResult<()> {
         if self.is_loading() {
             return Err(crate::groups::RemoteError::Unloaded.into());

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_boxed::boxed;
 use eunoe_core::control::{self};
 use eunoe_crypto::{RootKey, SecretBytes};
 use eunoe_keyring::RootInFlight;
@@ -21,6 +22,7 @@ const PENDING_TIMEOUT: Duration = Duration::from_secs(3);
 /// Stores what the control group's leader sends of a root: the share in the vault, and the next epoch's root
 /// in memory. The root is retained even if the vault is unavailable; the response then reports that the share
 /// was not stored.
+#[boxed]
 pub async fn install(
     shared: &Arc<NodeContext>,
     from: NodeId,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_boxed::boxed;
 use eunoe_core::control::{self, EpochRow};
 use eunoe_crypto::SecretBytes;
 use eunoe_types::{BootId, Fault, NodeId};
@@ -19,6 +20,7 @@ const BARRIER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Releases this node's part of a root to a process that has a grant in the up-to-date log. A partitioned
 /// holder releases nothing.
+#[boxed]
 pub async fn release(
     shared: &Arc<NodeContext>,
     node: NodeId,

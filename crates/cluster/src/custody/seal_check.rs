@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use eunoe_boxed::boxed;
 use eunoe_core::control::{self, RootRow};
 use eunoe_types::{ErrorCode, Fault, NodeId};
 use eunoe_vault::Slot;
@@ -19,6 +20,7 @@ use crate::node_error::NodeError;
 ///
 /// FAILED_PRECONDITION `TOO_FEW_SHARES`, listing the nodes whose vaults do not release their shares.
 /// UNAVAILABLE `NODE_SEALED` if this node receives no shares because it has no root itself.
+#[boxed]
 pub async fn check_vaults(shared: &Arc<NodeContext>) -> ApiResult<()> {
     match missing_shares(shared).await {
         Ok(ReconstructionResult::Complete) => Ok(()),

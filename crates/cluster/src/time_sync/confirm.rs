@@ -1,5 +1,6 @@
 //! An operator's confirmation that the nodes' wall clocks are right.
 
+use eunoe_boxed::boxed;
 use eunoe_core::control::{self, Command, ConfirmTime, Rejection, Reply};
 use eunoe_types::{Fault, TimeMs};
 
@@ -26,6 +27,7 @@ pub enum Direction {
 /// # Errors
 ///
 /// If that time is not the `expected` one, or lies in the other direction.
+#[boxed]
 pub async fn confirm_time(
     groups: &Groups,
     peers: &Peers,

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_boxed::boxed;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, NodeKeys};
 use eunoe_evidence::{Checkpoint, SignatureLine, SignedCheckpoint};
@@ -23,6 +24,7 @@ const COSIGNERS_MAX: usize = 32;
 
 /// Adds the signatures of all nodes that provide one now. Missing signatures are counted per node in a
 /// metric.
+#[boxed]
 pub async fn collect_cosignatures(
     shared: &Arc<NodeContext>,
     signed: &mut SignedCheckpoint,
@@ -63,6 +65,7 @@ pub fn signers_in(view: &dyn StateView) -> Result<Vec<NodeKeys>, Fault> {
 }
 
 /// Returns this node's own signature, if it agrees to sign.
+#[boxed]
 pub async fn own(shared: &Arc<NodeContext>, checkpoint: &Checkpoint) -> Option<SignatureLine> {
     // With damaged entries, the stored subtree hashes could still yield the correct root.
     if shared.log_is_damaged() {

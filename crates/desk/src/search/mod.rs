@@ -10,6 +10,7 @@ mod suspended;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::{Caller, Reader};
 use eunoe_chat::cipher::decrypt::MessageView;
 use eunoe_chat::gate::permitted_read::PermittedRead;
@@ -92,6 +93,7 @@ struct Search<'a> {
 
 impl DeskService {
     /// Returns a page of the messages that contain all words.
+    #[boxed]
     pub async fn search(
         &self,
         tenant_id: &TenantId,

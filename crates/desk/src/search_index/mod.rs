@@ -9,6 +9,7 @@ pub mod texts;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use eunoe_boxed::boxed;
 use eunoe_chat::call::CallContext;
 use eunoe_chat::cipher::Cipher;
 use eunoe_chat::gate::PolicyGate;
@@ -160,6 +161,7 @@ impl Question {
 
 impl Indexer {
     /// Answers another node. `None` if this node cannot.
+    #[boxed]
     pub async fn serve(&self, request: FindCandidatesRequest) -> ApiResult<Option<FindCandidatesResponse>> {
         let shards = match request.shards[..] {
             [first, last] => ShardRange::new(first, last),

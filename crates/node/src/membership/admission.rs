@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::custody::key_registration;
 use eunoe_cluster::env;
@@ -16,6 +17,7 @@ use eunoe_core::control::{self, Command, NodeApproval, Reply};
 const BARRIER_MAX: Duration = Duration::from_secs(5);
 
 /// Validates a certificate. Returns `Ok` once this node's signed approval is committed.
+#[boxed]
 pub async fn approve_certificate(
     shared: &Arc<NodeContext>,
     certificate: &str,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::groups::{self, ChangeError, Groups, SubmitError};
@@ -28,6 +29,7 @@ pub(crate) fn running(shared: &NodeContext) -> ApiResult<Arc<Groups>> {
 
 /// Catches up with the control group. A node that cannot must not decide from its state, so the error sends
 /// the caller to another node.
+#[boxed]
 pub async fn check_quorum(shared: &NodeContext) -> ApiResult<()> {
     let confirmed = running(shared)?.control().read_barrier(QUORUM_TIMEOUT).await;
     Ok(confirmed.map(drop)?)
@@ -47,6 +49,7 @@ pub fn check_may_change(shared: &NodeContext, group: &GroupHandle) -> ApiResult<
 }
 
 /// Applies a change on a group's leader, retrying until `within` has elapsed.
+#[boxed]
 pub async fn change(
     shared: &NodeContext,
     group: &GroupHandle,
@@ -59,6 +62,7 @@ pub async fn change(
 }
 
 /// Transfers the leadership of a group that this node need not store, through its current `leader`.
+#[boxed]
 pub async fn transfer_through(
     shared: &NodeContext,
     group: GroupId,
@@ -128,6 +132,7 @@ async fn change_each(
 
 /// Makes an admitted node a learner of each group that it is not in. A recovery holder joins only the control
 /// group.
+#[boxed]
 pub async fn add_to_groups(shared: &NodeContext, row: &NodeRow, is_recovery_holder: bool) -> ApiResult<()> {
     let groups = running(shared)?.common();
     let mut changes = Vec::new();

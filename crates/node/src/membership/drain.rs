@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::groups::transfer_leadership;
 use eunoe_cluster::node_error::NodeError;
@@ -17,6 +18,7 @@ const INTERVAL: Duration = Duration::from_secs(2);
 
 /// Transfers all of this node's leaderships. It accepts none back until it restarts. Returns the groups that
 /// it still leads.
+#[boxed]
 pub async fn drain(shared: &Arc<NodeContext>) -> Vec<GroupId> {
     shared.set_draining();
     let Ok(groups) = shared.groups() else {

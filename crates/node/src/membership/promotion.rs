@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::peer::outcome::GroupChange;
@@ -22,6 +23,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 ///
 /// If a group did not promote it. A missing share is no error, because after the loss of several vaults, several
 /// nodes must be promoted before any gets one.
+#[boxed]
 pub async fn promote(shared: &NodeContext, id: NodeId) -> ApiResult<()> {
     change_all(shared, &GroupChange::Promote(id)).await?;
     let _shared_or_not = timeout(SHARE_TIMEOUT, await_share(shared, id)).await;

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::peer::outcome::GroupChange;
@@ -26,6 +27,7 @@ const RESHARE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// # Errors
 ///
 /// Those of [`check_request`] and [`start`].
+#[boxed]
 pub async fn remove(shared: &NodeContext, request: RemovalRequest) -> ApiResult<()> {
     check_request(shared, request).await?;
     start(shared, request).await
@@ -36,6 +38,7 @@ pub async fn remove(shared: &NodeContext, request: RemovalRequest) -> ApiResult<
 /// # Errors
 ///
 /// FAILED_PRECONDITION if the removal is unsafe.
+#[boxed]
 pub async fn check_request(shared: &NodeContext, request: RemovalRequest) -> ApiResult<()> {
     if request.lost && responds(shared, request.node).await {
         // A node that the others no longer listen to still answers itself.
@@ -53,6 +56,7 @@ pub async fn check_request(shared: &NodeContext, request: RemovalRequest) -> Api
 /// # Errors
 ///
 /// A partial outcome if it started and is not complete. Retrying is safe.
+#[boxed]
 pub async fn start(shared: &NodeContext, request: RemovalRequest) -> ApiResult<()> {
     record(shared, request).await?;
     finish(shared, request).await.map_err(|error| {

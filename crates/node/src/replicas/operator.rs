@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use eunoe_boxed::boxed;
 use eunoe_core::control::{
     Command, GroupPhase, GroupReplicas, Rejection, ReplicaCommand, ReplicaSettings, ReplicaTable,
     ReplicaTarget, Reply,
@@ -85,6 +86,7 @@ fn first_table(groups: usize, nodes: &Candidates, settings: ReplicaSettings) -> 
 }
 
 /// Keeps a node free of replicas from now on, or ends that.
+#[boxed]
 pub async fn drain(shared: &NodeContext, node: NodeId, is_drained: bool) -> ApiResult<()> {
     let groups = caught_up(shared).await?;
     let table = table(&groups)?;
@@ -104,6 +106,7 @@ pub async fn drain(shared: &NodeContext, node: NodeId, is_drained: bool) -> ApiR
 }
 
 /// Moves a group's replica from one node to another.
+#[boxed]
 pub async fn move_replica(shared: &NodeContext, id: GroupId, from: NodeId, to: NodeId) -> ApiResult<()> {
     if from == to {
         return Err(ApiError::invalid("to_node_id", "must differ from from_node_id"));
@@ -170,6 +173,7 @@ pub async fn move_replica(shared: &NodeContext, id: GroupId, from: NodeId, to: N
 }
 
 /// Starts the next split unless there are `wanted` data groups or none can split now, and returns their number.
+#[boxed]
 pub async fn split_groups(shared: &NodeContext, wanted: u32) -> ApiResult<u32> {
     if !(1..=DATA_GROUPS_MAX).contains(&wanted) {
         return Err(ApiError::invalid(

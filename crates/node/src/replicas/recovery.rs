@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::backup::{Backups, SavedPart};
 use eunoe_cluster::context::NodeContext;
@@ -74,6 +75,7 @@ fn refusal(reason: &'static str, message: String) -> ApiError {
 }
 
 /// Plans a recovery, and starts it if the request accepts the loss. It can be repeated.
+#[boxed]
 pub async fn recover(shared: &NodeContext, backups: Option<&Backups>, request: &Request) -> ApiResult<Stage> {
     let groups = caught_up(shared).await?;
     let id = request.group;

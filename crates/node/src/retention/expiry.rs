@@ -220,7 +220,7 @@ impl Round {
                 Ok(cleared) => {
                     // A node without the root key clears no day of a tenant that has a policy.
                     if let (Some(rights), None) = (&rights, closed) {
-                        Box::pin(rights.announce_expiry(tenant, target)).await?;
+                        rights.announce_expiry(tenant, target).await?;
                     }
                     keys.push(cleared.expire(closed)?);
                     continue;
@@ -231,7 +231,9 @@ impl Round {
             kept.note(keeper);
             let tending = rights.as_ref().filter(|_| is_leader);
             if let (Some(rights), Some(_)) = (tending, closed) {
-                Box::pin(rights.strip_expired(tenant, ConversationId(target.0), &mut kept)).await?;
+                rights
+                    .strip_expired(tenant, ConversationId(target.0), &mut kept)
+                    .await?;
             }
             let known = KeptKey {
                 by: kept,

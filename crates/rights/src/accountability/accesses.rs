@@ -1,5 +1,6 @@
 //! The calls that list the reads of one person's data, and the unusual readers.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::ledger::entry::ID_BYTES;
@@ -19,6 +20,7 @@ use super::AccountabilityService;
 
 impl AccountabilityService {
     /// Returns a page of the reads of a person's data. A person does not learn the readers' references.
+    #[boxed]
     pub async fn list_accesses(
         &self,
         tenant: &TenantId,
@@ -94,6 +96,7 @@ impl AccountabilityService {
     }
 
     /// Returns the readers who recently read the data of far more people than usual.
+    #[boxed]
     pub async fn list_unusual_readers(
         &self,
         tenant_id: &TenantId,

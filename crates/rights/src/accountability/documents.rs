@@ -1,5 +1,6 @@
 //! The register of a tenant's compliance documents. The transparency log commits to each entry.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::random_id;
 use eunoe_chat::records::{self, retry_conflicts, unchanged};
 use eunoe_chat::wire::{bounded, id16, optional_time, required, stored_time, unknown_value};
@@ -135,6 +136,7 @@ impl AccountabilityService {
     }
 
     /// Returns a tenant's documents.
+    #[boxed]
     pub async fn list_documents(
         &self,
         tenant: &TenantId,
@@ -145,6 +147,7 @@ impl AccountabilityService {
     }
 
     /// Records a document.
+    #[boxed]
     pub async fn add_document(
         &self,
         tenant: &TenantId,
@@ -203,6 +206,7 @@ impl AccountabilityService {
     }
 
     /// Marks a document as no longer valid.
+    #[boxed]
     pub async fn revoke_document(
         &self,
         tenant: &TenantId,

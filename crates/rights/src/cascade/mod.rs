@@ -9,6 +9,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::CallContext;
 use eunoe_chat::records::{self};
 use eunoe_chat::storage::keeping::{Keeping, Removal};
@@ -72,6 +73,7 @@ fn lacks_key(person: Kid, message: &SealedMessage) -> bool {
 }
 
 /// Removes what an erased visitor's key did not encrypt in one group, unless a legal hold keeps it.
+#[boxed]
 pub async fn remove_unkeyed(groups: &Groups, group: DataGroup<'_>, person: Kid) -> ApiResult<()> {
     let mut conversations = Conversations::within(groups, group.shards(), person);
     while let Some((id, row)) = conversations.next().await? {

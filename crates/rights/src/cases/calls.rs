@@ -1,5 +1,6 @@
 //! Opens, numbers, extends and lists cases.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::gate::subject::{ID_BYTES, Subject, TEXT_BYTES_MAX};
 use eunoe_chat::page_token::{decode_token, encode_token};
 use eunoe_chat::records::retry_conflicts;
@@ -43,6 +44,7 @@ fn check_kind_and_note(request: &OpenCaseRequest) -> ApiResult<()> {
 
 impl CaseService {
     /// Opens a case.
+    #[boxed]
     pub async fn open_case(
         &self,
         tenant: &TenantId,
@@ -88,6 +90,7 @@ impl CaseService {
     }
 
     /// Opens a case for a stored person who calls with their own credential, unless they have an open one of its kind.
+    #[boxed]
     pub async fn open_own_case(
         &self,
         tenant: &TenantId,
@@ -221,6 +224,7 @@ impl CaseService {
     }
 
     /// Sets, replaces or removes a case's file number.
+    #[boxed]
     pub async fn set_file_number(
         &self,
         tenant: &TenantId,
@@ -244,6 +248,7 @@ impl CaseService {
     }
 
     /// Extends a case's deadline by two months, once.
+    #[boxed]
     pub async fn extend_case(
         &self,
         tenant: &TenantId,
@@ -279,6 +284,7 @@ impl CaseService {
     }
 
     /// Returns a page of the open or the closed cases. A page of closed cases may be short or empty.
+    #[boxed]
     pub async fn list_cases(
         &self,
         tenant: &TenantId,

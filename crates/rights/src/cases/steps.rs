@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::retry_conflicts;
@@ -71,6 +72,7 @@ fn add(steps: &mut Vec<StoredStep>, new: StoredStep) -> bool {
 
 impl CaseService {
     /// Returns a case with its steps.
+    #[boxed]
     pub async fn get_case(&self, tenant: &TenantId, request: GetCaseRequest) -> ApiResult<GetCaseResponse> {
         let tenant = self.context.start_call(tenant).await?;
         let stored = self.named_case(tenant, &request.case_id)?;
@@ -97,6 +99,7 @@ impl CaseService {
     }
 
     /// Records that the requester of a case is its person.
+    #[boxed]
     pub async fn confirm_identity(
         &self,
         tenant_id: &TenantId,

@@ -1,5 +1,6 @@
 //! The calls that set the brake on mass erasure, and that release or cancel what it holds (ADR 0063).
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::requester::RequesterIdentity;
 use eunoe_chat::messaging::tokens::{decode_number, encode_number};
 use eunoe_chat::wire::{bounded, optional_time, timestamp, unknown_value};
@@ -111,6 +112,7 @@ fn braked_page(
 
 impl ErasureService {
     /// Sets or removes a tenant's brake or, without a tenant, the default.
+    #[boxed]
     pub async fn set_brake(&self, tenant: Option<&TenantId>, brake: Option<ErasureBrake>) -> ApiResult<()> {
         if brake.is_some_and(|brake| !(1..=limits::HOLD_S_MAX).contains(&brake.hold_seconds)) {
             return Err(ApiError::invalid(
@@ -143,6 +145,7 @@ impl ErasureService {
     }
 
     /// Describes a tenant's brake.
+    #[boxed]
     pub async fn brake(&self, tenant: &TenantId) -> ApiResult<GetErasureBrakeResponse> {
         self.context.keys.barrier().await?;
         let tenant = self.context.known_tenant(tenant).await?.key().kid();
@@ -167,6 +170,7 @@ impl ErasureService {
     }
 
     /// Releases or cancels one page of the erasures that the brake holds. `by` must be a DPO.
+    #[boxed]
     pub async fn decide_braked(
         &self,
         tenant_id: &TenantId,

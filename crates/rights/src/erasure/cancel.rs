@@ -1,5 +1,6 @@
 //! Cancellation of erasures, which is possible until a key is destroyed.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::call::requester::RequesterIdentity;
 use eunoe_chat::storage::reach::Reach;
@@ -33,6 +34,7 @@ impl ErasureService {
     ///
     /// `TOO_LATE` if any of its keys are erased. `NOT_FOUND` also for an erasure of a tenant whose name has
     /// been reused.
+    #[boxed]
     pub async fn cancel_erasure(
         &self,
         tenant: &TenantId,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_boxed::boxed;
 use eunoe_chat::messaging::tokens::{decode_number, encode_number};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::wait_changed;
@@ -30,6 +31,7 @@ impl ErasureService {
     }
 
     /// Returns one erasure. Without a tenant, it may belong to any tenant.
+    #[boxed]
     pub async fn erasure(
         &self,
         tenant: Option<&TenantId>,
@@ -88,6 +90,7 @@ impl ErasureService {
     }
 
     /// Lists a tenant's erasures, newest first, starting after a token. Also returns the next page's token.
+    #[boxed]
     pub async fn erasures(
         &self,
         tenant: &TenantId,
@@ -120,6 +123,7 @@ impl ErasureService {
 
     /// Streams an erasure's current state and every later change. The stream ends after the first state that
     /// satisfies `is_final`.
+    #[boxed]
     pub async fn watch_erasure(
         self: &Arc<Self>,
         tenant: Option<TenantId>,

@@ -1,6 +1,7 @@
 //! Erasure requests. A request commits a fence, which every later read on every node
 //! enforces.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::call::requester::RequesterIdentity;
 use eunoe_chat::storage::reach::{Reach, Waiting};
@@ -131,6 +132,7 @@ impl ErasureService {
 
     /// Like [`erase`](Self::erase), and sets `resolved` to the erasure's id as soon as that is known. A call can fail
     /// and still have an effect, as when a legal hold defers the erasure.
+    #[boxed]
     pub async fn erase_and_tell_id(
         &self,
         tenant_id: &TenantId,

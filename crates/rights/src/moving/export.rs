@@ -1,6 +1,7 @@
 //! Exports one part of a stopped tenant, stage by stage. In the target, the same code counts what has arrived.
 
 use bytes::Bytes;
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::call::rows::Rows;
 use eunoe_chat::gate::permit::Refusal;
@@ -91,6 +92,7 @@ fn not_moving() -> ApiError {
 
 impl MoveService {
     /// Returns a page of the caller's part.
+    #[boxed]
     pub async fn export_move(
         &self,
         name: &TenantId,

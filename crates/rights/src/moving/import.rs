@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::moving::arrival::{Arrival, any_time, bad_item, byte, fixed, require};
@@ -45,6 +46,7 @@ struct Import<'a> {
 
 impl MoveService {
     /// Stores items of the caller's part.
+    #[boxed]
     pub async fn import_move(
         &self,
         name: &TenantId,

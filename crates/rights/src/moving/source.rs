@@ -1,5 +1,6 @@
 //! Stops a tenant in the cluster that it leaves, and resumes it.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::random_id;
 use eunoe_chat::gate::permit::Refusal;
 use eunoe_chat::moving::departure::id_bytes;
@@ -26,6 +27,7 @@ fn erasure_waits() -> ApiError {
 
 impl MoveService {
     /// Stops a tenant for its export.
+    #[boxed]
     pub async fn start_move(
         &self,
         tenant: &TenantId,
@@ -131,6 +133,7 @@ impl MoveService {
     }
 
     /// Serves a stopped tenant again.
+    #[boxed]
     pub async fn cancel_move(
         &self,
         tenant: &TenantId,

@@ -1,5 +1,6 @@
 //! Creates a tenant in the cluster at which it arrives, and releases it when both parts are complete.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::moving::arrival::fixed;
 use eunoe_chat::moving::departure::id_bytes;
@@ -162,6 +163,7 @@ impl MoveService {
     }
 
     /// Declares the caller's part complete.
+    #[boxed]
     pub async fn finish_move(
         &self,
         tenant: &TenantId,

@@ -1,5 +1,6 @@
 //! Stores and returns the versions of a tenant's policy, and its reference rule.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::gate::permit::is_paused;
 use eunoe_chat::records::{retry_conflicts, unchanged};
 use eunoe_chat::wire::{bounded, stored_time, unknown_value};
@@ -99,6 +100,7 @@ fn replace(settings: &mut Settings, mut new: ProcessingPolicy) -> ApiResult<()> 
 
 impl PolicyService {
     /// Replaces a tenant's policy. It binds every node when this returns.
+    #[boxed]
     pub async fn put_processing_policy(
         &self,
         tenant: &TenantId,
@@ -232,11 +234,13 @@ impl PolicyService {
     }
 
     /// Returns a page of the names of all tenants.
+    #[boxed]
     pub async fn list_tenants(&self, page_token: &str) -> ApiResult<ListTenantsResponse> {
         self.context.tenants(page_token).await
     }
 
     /// Sets which spellings of a reference are one person.
+    #[boxed]
     pub async fn put_reference_rule(
         &self,
         tenant: &TenantId,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::ledger::buffer::Object;
 use eunoe_chat::storage::reach::{Reach, Waiting};
@@ -28,6 +29,7 @@ const OWN_RECORDS: [Collection; 4] = [
 
 impl RequestService {
     /// Describes a person. Their own credential gets nothing that staff keep to themselves.
+    #[boxed]
     pub async fn describe_subject(
         &self,
         tenant_id: &TenantId,

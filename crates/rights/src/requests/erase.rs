@@ -1,5 +1,6 @@
 //! Erases a person for a case.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
@@ -12,6 +13,7 @@ use crate::erasure::request::{ErasureRequest, ErasureResponse, ErasureTarget};
 impl RequestService {
     /// Requests the erasure of a case's person, whose identity must be confirmed. It sets `resolved` as
     /// [`erase_and_tell_id`](crate::erasure::ErasureService::erase_and_tell_id) does.
+    #[boxed]
     pub async fn erase_for_case(
         &self,
         tenant: &TenantId,
@@ -39,7 +41,10 @@ impl RequestService {
                 "nothing is stored about this person, so there is nothing to erase; check the reference";
             return Err(ApiError::precondition("NOTHING_STORED", message));
         }
-        let response = Box::pin(self.erasure.erase_and_tell_id(tenant, caller, request, resolved)).await?;
+        let response = self
+            .erasure
+            .erase_and_tell_id(tenant, caller, request, resolved)
+            .await?;
         if !response.created {
             // An earlier release may have started it without a step.
             let step = CaseStep {

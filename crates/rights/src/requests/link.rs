@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::call::keyed::keyed;
 use eunoe_chat::wire::{id16, stored_time, timestamp};
@@ -62,6 +63,7 @@ fn split(token: &str) -> Option<(TenantId, Vec<u8>)> {
 
 impl RequestService {
     /// Returns a token for a person's privacy page.
+    #[boxed]
     pub async fn create_privacy_link(
         &self,
         tenant_id: &TenantId,

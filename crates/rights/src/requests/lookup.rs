@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use eunoe_boxed::boxed;
 use eunoe_chat::attribute_ids::identifying_ids;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::call::rows::Rows;
@@ -47,6 +48,7 @@ pub(super) struct Lookup {
 
 impl RequestService {
     /// Returns a page of the people who match. The ledger has the search when this returns.
+    #[boxed]
     pub async fn find_subjects(
         &self,
         tenant_id: &TenantId,

@@ -1,5 +1,6 @@
 //! What a tenant's export needs in addition to the conversations: links, and the number of values that it leaves out.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::call::rows::Rows;
 use eunoe_chat::gate::permit::{self, Involvement, is_permitted};
@@ -41,6 +42,7 @@ fn add(values: &mut Vec<StoredValues>, value: Value) {
 
 impl RequestService {
     /// Returns the reference of the person whom a visitor is linked to, or nothing if the caller may not have it.
+    #[boxed]
     pub async fn linked_person(
         &self,
         tenant: &TenantId,
@@ -86,6 +88,7 @@ impl RequestService {
     }
 
     /// Counts a page of a tenant's records by their kind of value.
+    #[boxed]
     pub async fn get_inventory(
         &self,
         tenant: &TenantId,

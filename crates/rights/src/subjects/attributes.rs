@@ -3,6 +3,7 @@
 
 use std::cmp::Reverse;
 
+use eunoe_boxed::boxed;
 use eunoe_chat::attribute_ids::attribute_id;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::growth::Growth;
@@ -161,6 +162,7 @@ pub(super) struct AttributeChange<'a> {
 
 impl RightsService {
     /// Stores attributes, all or none.
+    #[boxed]
     pub async fn set_attributes(
         &self,
         tenant: &TenantId,
@@ -329,6 +331,7 @@ impl RightsService {
     }
 
     /// Returns the attributes that are stored for a purpose and that it still declares.
+    #[boxed]
     pub async fn get_attributes(
         &self,
         tenant: &TenantId,

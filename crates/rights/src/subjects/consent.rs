@@ -3,6 +3,7 @@
 //! A status is in the control group and its evidence in a data group. The evidence of a consent is written
 //! first and that of a withdrawal last, so a crash never leaves processing permitted without evidence.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::gate::permit::{self, is_based_on_consent};
@@ -97,6 +98,7 @@ fn is_same(a: &PurposeDecision, b: &PurposeDecision) -> bool {
 
 impl RightsService {
     /// Records a consent.
+    #[boxed]
     pub async fn record_consent(
         &self,
         tenant: &TenantId,
@@ -177,6 +179,7 @@ impl RightsService {
     }
 
     /// Withdraws a consent, and removes what was stored under it.
+    #[boxed]
     pub async fn withdraw_consent(
         &self,
         tenant: &TenantId,
@@ -290,6 +293,7 @@ impl RightsService {
     }
 
     /// Returns a person's decisions and a page of their history.
+    #[boxed]
     pub async fn list_consents(
         &self,
         tenant: &TenantId,

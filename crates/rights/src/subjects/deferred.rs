@@ -1,5 +1,6 @@
 //! Erasures that lack a clearance. Each is stored in the job of its target until it starts or is cancelled.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::random_id;
 use eunoe_chat::page_token::{decode_token, encode_token};
 use eunoe_chat::records::{conflict, retry_conflicts};
@@ -319,6 +320,7 @@ impl RightsService {
     }
 
     /// Returns a page of a tenant's deferred erasures.
+    #[boxed]
     pub async fn list_deferred_erasures(
         &self,
         tenant: &TenantId,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::gate::permit::{self, is_based_on_consent};
@@ -170,6 +171,7 @@ impl Import<'_> {
 
 impl RightsService {
     /// Imports decisions, after it has validated all of them.
+    #[boxed]
     pub async fn import_consents(
         &self,
         tenant_id: &TenantId,

@@ -1,5 +1,6 @@
 //! Links an anonymous visitor to a known person.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::permit::{self, Involvement};
 use eunoe_chat::gate::subject::Subject;
@@ -78,6 +79,7 @@ fn already_linked(field: &str, message: &'static str) -> ApiError {
 
 impl RightsService {
     /// Links a visitor to a person, so that one request covers both.
+    #[boxed]
     pub async fn link_subject(
         &self,
         tenant: &TenantId,

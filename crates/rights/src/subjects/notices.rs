@@ -1,5 +1,6 @@
 //! Serves notices, and records who was shown which version.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::records::is_conflict;
 use eunoe_chat::wire::bounded;
@@ -30,6 +31,7 @@ pub(super) fn shown_name(kid: Kid, notice: &str, version: u32) -> ApiResult<Reco
 
 impl RightsService {
     /// Returns a notice with the facts for its purposes.
+    #[boxed]
     pub async fn get_notice(
         &self,
         tenant: &TenantId,
@@ -83,6 +85,7 @@ impl RightsService {
     }
 
     /// Records that a person was shown a notice.
+    #[boxed]
     pub async fn record_notice_shown(
         &self,
         tenant: &TenantId,

@@ -1,5 +1,6 @@
 //! Objections to a purpose, and its completion.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::permit::{self, is_based_on_consent};
 use eunoe_chat::gate::subject::{Subject, TEXT_BYTES_MAX};
@@ -50,6 +51,7 @@ fn not_completed() -> ApiError {
 
 impl RightsService {
     /// Blocks a purpose for a person and opens a case.
+    #[boxed]
     pub async fn object_to_purpose(
         &self,
         tenant: &TenantId,
@@ -148,6 +150,7 @@ impl RightsService {
     }
 
     /// Ends a purpose for a person, or starts a completed one again.
+    #[boxed]
     pub async fn complete_purpose(
         &self,
         tenant: &TenantId,

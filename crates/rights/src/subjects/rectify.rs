@@ -1,5 +1,6 @@
 //! Rectifies a message on behalf of the controller.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::messaging::revision::edit::Revision;
 use eunoe_chat::messaging::{EditAck, MessageRef};
@@ -32,6 +33,7 @@ pub struct Rectification {
 
 impl RightsService {
     /// Replaces the content of any author's message, also in a closed conversation and under restriction.
+    #[boxed]
     pub async fn rectify(
         &self,
         tenant_id: &TenantId,

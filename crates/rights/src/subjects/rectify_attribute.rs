@@ -1,5 +1,6 @@
 //! Rectifies an attribute for a case. The DPO cannot read the old value, and need not know its purposes.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::attribute_ids::attribute_id;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::permit::{self, Rules};
@@ -18,6 +19,7 @@ use super::attributes::{AttributeChange, minimised};
 
 impl RightsService {
     /// Replaces or deletes an attribute wherever it is stored for a person, also under restriction.
+    #[boxed]
     pub async fn rectify_attribute(
         &self,
         tenant: &TenantId,

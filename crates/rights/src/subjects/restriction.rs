@@ -1,5 +1,6 @@
 //! Restricts the processing of a person's data, lifts the restriction, and reports a person's status.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::subject::generation;
 use eunoe_chat::records::retry_conflicts;
@@ -20,6 +21,7 @@ use super::waiting::Queued;
 
 impl RightsService {
     /// Returns a person's status.
+    #[boxed]
     pub async fn get_subject(
         &self,
         tenant: &TenantId,
@@ -36,6 +38,7 @@ impl RightsService {
     }
 
     /// Restricts a person. It binds every node when this returns.
+    #[boxed]
     pub async fn restrict_subject(
         &self,
         tenant: &TenantId,
@@ -88,6 +91,7 @@ impl RightsService {
     }
 
     /// Lifts a restriction.
+    #[boxed]
     pub async fn lift_restriction(
         &self,
         tenant: &TenantId,

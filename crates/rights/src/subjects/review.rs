@@ -1,5 +1,6 @@
 //! Automated decisions and their review by a human (GDPR Art. 22).
 
+use eunoe_boxed::boxed;
 use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::gate::permit::Involvement;
 use eunoe_chat::gate::permitted::Permitted;
@@ -18,6 +19,7 @@ use super::RightsService;
 
 impl RightsService {
     /// Records an automated decision, unless the person has requested a review.
+    #[boxed]
     pub async fn record_decision(
         &self,
         tenant: &TenantId,
@@ -92,6 +94,7 @@ impl RightsService {
     }
 
     /// Opens the case for a review, which blocks further automated decisions, or returns the open one.
+    #[boxed]
     pub async fn request_review(
         &self,
         tenant: &TenantId,

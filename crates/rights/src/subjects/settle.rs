@@ -1,5 +1,6 @@
 //! Closes cases, and applies the outcome of an objection or a review to the statuses that wait for it.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::gate::permit::is_based_on_consent;
 use eunoe_chat::gate::subject::{Subject, TEXT_BYTES_MAX};
 use eunoe_chat::records::retry_conflicts;
@@ -46,6 +47,7 @@ fn settle_review(family: &mut Family, id: &str) {
 
 impl RightsService {
     /// Closes a case. `person` is the caller, if a token names one.
+    #[boxed]
     pub async fn close_case(
         &self,
         tenant: &TenantId,

@@ -4,6 +4,7 @@
 //! which must follow its evidence. Any other case takes the separate calls, in their order.
 
 use bytes::Bytes;
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::permit::{self, is_based_on_consent};
 use eunoe_chat::gate::subject::Subject;
@@ -86,6 +87,7 @@ fn incomplete(error: ApiError) -> ApiError {
 impl RightsService {
     /// Records that the first visitor of `new` was shown a notice and consented, and creates the conversation.
     /// `new` replaces the request's `conversation`.
+    #[boxed]
     pub async fn start_conversation(
         &self,
         tenant_id: &TenantId,
@@ -353,7 +355,7 @@ impl RightsService {
                 retry_conflicts(|| self.try_record_consent(tenant_id, &consent, caller, repeat)).await;
             decisions.push(recorded.map_err(incomplete)?);
         }
-        let created = Box::pin(self.chat.create_conversation(tenant_id, caller, new)).await;
+        let created = self.chat.create_conversation(tenant_id, caller, new).await;
         let (conversation, created) = created.map_err(|error| incomplete(error.within("conversation")))?;
         Ok(Started {
             conversation,

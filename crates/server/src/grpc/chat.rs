@@ -85,7 +85,7 @@ impl Chat {
                 .create_conversation(tenant, &auth::accessor(caller), new)
                 .await?;
             if origin_stored {
-                let added = Box::pin(self.service.add_lost_removals(&mut view)).await;
+                let added = self.service.add_lost_removals(&mut view).await;
                 added.map_err(ApiError::after_the_effect)?;
             }
             Ok(proto::CreateConversationResponse {
@@ -259,7 +259,7 @@ impl Chat {
                 .service
                 .own_message(&writer, &name, &purpose, message)
                 .await?;
-            let edited = Box::pin(self.service.edit_own(&writer, &accessor, own, edit)).await?;
+            let edited = self.service.edit_own(&writer, &accessor, own, edit).await?;
             return Ok(convert::edited(&edited));
         }
         let message = self
@@ -293,7 +293,7 @@ impl Chat {
                 .service
                 .own_message(&writer, &name, &purpose, message)
                 .await?;
-            let redacted = Box::pin(self.service.redact_own(&writer, &accessor, own, reason)).await?;
+            let redacted = self.service.redact_own(&writer, &accessor, own, reason).await?;
             return Ok(convert::redacted(&redacted));
         }
         let message = self

@@ -90,8 +90,7 @@ impl Desk {
     ) -> ApiResult<proto::ListSummariesResponse> {
         let (caller, tenant) = identify(&identity, &request.tenant)?;
         request.subject = named_or_own(&caller, &request.subject)?;
-        let (entries, next_page_token) =
-            Box::pin(self.service.list_summaries(&tenant, &caller, &request)).await?;
+        let (entries, next_page_token) = self.service.list_summaries(&tenant, &caller, &request).await?;
         Ok(proto::ListSummariesResponse {
             entries: entries.into_iter().map(entry).collect(),
             next_page_token,
@@ -135,11 +134,10 @@ impl Desk {
         let (caller, tenant) = identify(&identity, &request.tenant)?;
         let id = input::conversation_id("conversation_id", &request.conversation_id)?;
         let purpose = input::purpose("purpose", request.purpose)?;
-        let page = Box::pin(
-            self.chat
-                .changes(&tenant, &caller, id, &purpose, &request.position),
-        )
-        .await?;
+        let page = self
+            .chat
+            .changes(&tenant, &caller, id, &purpose, &request.position)
+            .await?;
         Ok(proto::ListChangesResponse {
             changes: page.changes.into_iter().map(change).collect(),
             position: page.position.unwrap_or_default(),

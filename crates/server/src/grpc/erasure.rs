@@ -65,11 +65,9 @@ impl Erasures {
                     .await
             }
             case => {
-                Box::pin(
-                    self.requests
-                        .erase_for_case(&tenant, &accessor, request, case, &mut id),
-                )
-                .await
+                self.requests
+                    .erase_for_case(&tenant, &accessor, request, case, &mut id)
+                    .await
             }
         };
         let requested = result.inspect_err(|error| {
@@ -140,7 +138,7 @@ impl Erasures {
             caller: auth::accessor(&caller),
             person: caller.person(),
         };
-        Box::pin(self.service.decide_braked(&tenant, &request, &by)).await
+        self.service.decide_braked(&tenant, &request, &by).await
     }
 
     async fn get(

@@ -229,7 +229,7 @@ impl Rights {
         let tenant = tenant_for(&caller, &body.tenant, Some(&body.subject))?;
         let caller = auth::accessor(&caller);
         let response = match caller.role == Role::Subject {
-            true => Box::pin(self.cases.open_own_case(&tenant, body)).await?,
+            true => self.cases.open_own_case(&tenant, body).await?,
             false => self.cases.open_case(&tenant, body).await?,
         };
         let id = response.case.as_ref().map_or("", |case| case.id.as_str());

@@ -51,7 +51,7 @@ async fn receive(
     }
     let input = input::upload(header).map_err(of_header)?;
     let upload = match writer {
-        Some(writer) => Box::pin(chat.upload_own(&writer, input)).await,
+        Some(writer) => chat.upload_own(&writer, input).await,
         None => chat.upload(&tenant, input).await,
     };
     let mut upload = upload.map_err(of_header)?;

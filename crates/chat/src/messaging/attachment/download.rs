@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{MessageAt, MessageRef, ParticipantKind, Viewer};
 use eunoe_types::{AttachmentId, ConversationId, TenantId};
@@ -39,6 +40,7 @@ struct Download {
 
 impl ChatService {
     /// Streams an attachment that belongs to a message, starting at `offset`.
+    #[boxed]
     pub async fn download(
         self: &Arc<Self>,
         tenant: &TenantId,

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::SubmitError;
 use eunoe_core::data::{self, KeySetRef, Operation, Profile, Reply, Section, StoreChunk};
@@ -70,6 +71,7 @@ pub struct Upload {
 
 impl ChatService {
     /// Starts an upload, or resumes it if the request is a retry.
+    #[boxed]
     pub async fn upload(self: &Arc<Self>, tenant: &TenantId, input: UploadInput) -> ApiResult<Upload> {
         self.upload_as(tenant, &Reader::Tenant, input).await
     }
@@ -207,6 +209,7 @@ impl ChatService {
 
 impl Upload {
     /// Accepts the next bytes. Waits until each chunk that they fill is durable.
+    #[boxed]
     pub async fn write(&mut self, mut bytes: &[u8]) -> ApiResult<()> {
         if bytes.len() as u64 > self.size - self.received {
             return Err(ApiError::invalid("chunk", "must not exceed the declared size"));
@@ -225,6 +228,7 @@ impl Upload {
     }
 
     /// Completes the upload and returns the attachment's id.
+    #[boxed]
     pub async fn finish(mut self) -> ApiResult<AttachmentId> {
         if self.received != self.size {
             return Err(ApiError::invalid("size", "must equal the number of bytes sent"));

@@ -7,6 +7,7 @@ mod new_person;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::custody::keys::FirstKeys;
 use eunoe_cluster::groups::{Chained, SubmitError};
@@ -158,6 +159,7 @@ impl NewConversation {
 
 impl ChatService {
     /// Creates a conversation or finds the existing one. Also returns whether it was created.
+    #[boxed]
     pub async fn create_conversation(
         &self,
         tenant_id: &TenantId,

@@ -1,5 +1,6 @@
 //! An author edits or redacts their message with their own token.
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{MessageAt, RedactionReason, Viewer};
 use eunoe_types::{ErrorCode, MessageId, Seq};
@@ -86,6 +87,7 @@ impl ChatService {
     }
 
     /// Edits a person's own message.
+    #[boxed]
     pub async fn edit_own(
         &self,
         writer: &OwnWriter,
@@ -114,6 +116,7 @@ impl ChatService {
     }
 
     /// Redacts a person's own message.
+    #[boxed]
     pub async fn redact_own(
         &self,
         writer: &OwnWriter,

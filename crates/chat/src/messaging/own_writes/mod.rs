@@ -7,6 +7,7 @@ mod changes;
 
 use std::sync::Arc;
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::DEFAULT_CLASS;
 use eunoe_core::data::{
@@ -210,6 +211,7 @@ impl ChatService {
     }
 
     /// Checks that a person may close a conversation, and returns its id.
+    #[boxed]
     pub async fn admit_closing(
         &self,
         writer: &OwnWriter,
@@ -224,6 +226,7 @@ impl ChatService {
     }
 
     /// Checks that a person serves a conversation and so may assign it, and returns its id.
+    #[boxed]
     pub async fn admit_assignment(
         &self,
         writer: &OwnWriter,
@@ -366,6 +369,7 @@ impl ChatService {
     }
 
     /// Starts a person's own upload.
+    #[boxed]
     pub async fn upload_own(
         self: &Arc<Self>,
         writer: &OwnWriter,

@@ -1,5 +1,6 @@
 //! In-place edits and rectifications. An edit's AAD includes its number among the message's edits.
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{
     self, AppliedEdit, AttachmentLink, Edit, MessageAt, Operation, Reply, RevisionState, Viewer,
@@ -90,6 +91,7 @@ pub struct EditAck {
 
 impl ChatService {
     /// Replaces a message's content on behalf of its author.
+    #[boxed]
     pub async fn edit(
         &self,
         tenant: &TenantId,

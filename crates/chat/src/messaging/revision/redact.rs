@@ -1,5 +1,6 @@
 //! Redactions, which remove a message's content and need no key.
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{Operation, Redact, RedactionReason, Reply, RevisionState};
 use eunoe_proto::record::ChangeKind;
@@ -34,6 +35,7 @@ pub struct RedactionAck {
 
 impl ChatService {
     /// Removes a message's content. The current value of an annotation takes the earlier ones with it.
+    #[boxed]
     pub async fn redact(
         &self,
         tenant: &TenantId,

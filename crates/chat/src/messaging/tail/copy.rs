@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::KeyState;
 use eunoe_core::data::{HeadOf, News, NewsAfter, Page, ReadLimit};
@@ -59,6 +60,7 @@ fn withholds(error: &ApiError) -> bool {
 
 impl ChatService {
     /// Returns the changes of a conversation after a position, which is empty if there is no copy.
+    #[boxed]
     pub async fn changes(
         self: &Arc<Self>,
         tenant: &TenantId,

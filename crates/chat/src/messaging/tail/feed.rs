@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_raft::MessageStage;
 use eunoe_types::TenantId;
@@ -108,6 +109,7 @@ struct Feed {
 
 impl ChatService {
     /// Follows a conversation.
+    #[boxed]
     pub async fn tail(
         self: &Arc<Self>,
         tenant: &TenantId,

@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use eunoe_boxed::boxed;
 use eunoe_chat::ledger::buffer::HOUR_MS;
 use eunoe_chat::ledger::entry::is_change;
 use eunoe_chat::page_token::{data_lists, decode_cursor, encode_cursor, list_of};
@@ -186,6 +187,7 @@ impl AccountabilityService {
     }
 
     /// Returns a page of the people whom a breach affects.
+    #[boxed]
     pub async fn list_affected(
         &self,
         tenant: &TenantId,

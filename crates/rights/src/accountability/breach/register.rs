@@ -1,5 +1,6 @@
 //! Records and updates breaches. A breach identifies its reader by key id, never by reference.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::gate::subject::{ID_BYTES, TEXT_BYTES_MAX};
 use eunoe_chat::ledger::names::accessor;
 use eunoe_chat::page_token::{decode_token, encode_token};
@@ -101,6 +102,7 @@ fn updated(old: Breach, change: UpdateBreachRequest) -> Breach {
 
 impl AccountabilityService {
     /// Records a breach and starts its deadline.
+    #[boxed]
     pub async fn open_breach(
         &self,
         tenant: &TenantId,
@@ -250,6 +252,7 @@ impl AccountabilityService {
     }
 
     /// Changes the fields of a breach that the request sets.
+    #[boxed]
     pub async fn update_breach(
         &self,
         tenant: &TenantId,
@@ -360,6 +363,7 @@ impl AccountabilityService {
     }
 
     /// Returns a page of a tenant's breaches.
+    #[boxed]
     pub async fn list_breaches(
         &self,
         tenant: &TenantId,

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::AtomicU64;
 
+use eunoe_boxed::boxed;
 use eunoe_chat::ledger::Flushed;
 use eunoe_chat::ledger::flush::RETENTION_CLASS;
 use eunoe_chat::wire::{stored_time, timestamp};
@@ -104,6 +105,7 @@ fn describe(gap: &LedgerGap) -> String {
 
 impl AccountabilityService {
     /// Computes the report of a breach. `progress` receives the number of rows scanned.
+    #[boxed]
     pub async fn breach_report(
         &self,
         tenant_id: &TenantId,

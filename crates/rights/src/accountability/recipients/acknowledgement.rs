@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::records::{self, retry_conflicts};
 use eunoe_chat::wire::{id16, unknown_value};
@@ -25,6 +26,7 @@ const BATCH: usize = 64;
 
 impl AccountabilityService {
     /// Removes notifications from a recipient's outbox.
+    #[boxed]
     pub async fn ack_notifications(
         &self,
         tenant: &TenantId,
@@ -109,6 +111,7 @@ impl AccountabilityService {
     }
 
     /// Records that a recipient need not acknowledge an erasure.
+    #[boxed]
     pub async fn waive_notification(
         &self,
         tenant: &TenantId,

@@ -2,6 +2,7 @@
 //! recipient (the SIV construction). Two recipients cannot match their handles, and a handle needs neither the
 //! person's reference nor their key.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::call::keyed::lasting;
 use eunoe_chat::gate::subject::Subject;
@@ -44,6 +45,7 @@ fn open(tenant: &Tenant, recipient: &str, handle: &[u8; 32]) -> Option<Kid> {
 
 impl AccountabilityService {
     /// Returns the handle by which each recipient knows a person.
+    #[boxed]
     pub async fn get_handles(
         &self,
         tenant: &TenantId,
@@ -60,6 +62,7 @@ impl AccountabilityService {
     }
 
     /// Stores attributes that a recipient has changed.
+    #[boxed]
     pub async fn write_back(
         &self,
         tenant_id: &TenantId,

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use eunoe_boxed::boxed;
 use eunoe_chat::attribute_ids::attribute_id;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::permit::{self, Refusal};
@@ -69,6 +70,7 @@ struct PendingEnds {
 impl AccountabilityService {
     /// Returns a page of a recipient's notifications. If the caller's country lacks a transfer instrument, it has
     /// no updates and no links.
+    #[boxed]
     pub async fn pull_notifications(
         &self,
         tenant_id: &TenantId,

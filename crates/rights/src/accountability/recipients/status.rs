@@ -1,5 +1,6 @@
 //! Reports the state of each recipient's outbox.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::wire::timestamp;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::record::Collection;
@@ -20,6 +21,7 @@ const PAGES_MAX: usize = 10;
 
 impl AccountabilityService {
     /// Returns the policy's recipients with the state of their outboxes.
+    #[boxed]
     pub async fn list_recipients(
         &self,
         tenant: &TenantId,

@@ -1,5 +1,6 @@
 //! Collects the evidence pack of a tenant.
 
+use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_evidence::DocumentRecord;
 use eunoe_proto::accountability::{CheckTenantRequest, CheckTenantResponse, EvidencePack, ProvenDocument};
@@ -11,6 +12,7 @@ use crate::accountability::documents::statement;
 
 impl AccountabilityService {
     /// Checks a tenant's documents, recipients and deadlines.
+    #[boxed]
     pub async fn check_tenant(
         &self,
         tenant: &TenantId,
@@ -26,6 +28,7 @@ impl AccountabilityService {
 
     /// Returns a pack without the parts that come from the transparency log, and the statement of each of its
     /// documents.
+    #[boxed]
     pub async fn unproven_pack(
         &self,
         tenant_id: &TenantId,

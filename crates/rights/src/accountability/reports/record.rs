@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use eunoe_boxed::boxed;
 use eunoe_chat::ledger::buffer::HOUR_MS;
 use eunoe_chat::ledger::profile::COUNTRY_HOURS;
 use eunoe_chat::wire::stored_time;
@@ -48,6 +49,7 @@ fn disclosure(
 
 impl AccountabilityService {
     /// Returns a tenant's record of processing activities.
+    #[boxed]
     pub async fn get_record_of_processing(
         &self,
         tenant_id: &TenantId,

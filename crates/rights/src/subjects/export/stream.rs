@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::{Caller, Reader};
 use eunoe_chat::cipher::decrypt::MessageView;
 use eunoe_chat::gate::permit::{Refusal, Rules};
@@ -67,6 +68,7 @@ fn erased_meanwhile() -> ApiError {
 
 impl RightsService {
     /// Streams everything that is stored about a person.
+    #[boxed]
     pub async fn export_subject(
         self: &Arc<Self>,
         tenant: &TenantId,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use eunoe_boxed::boxed;
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::propose;
 use eunoe_chat::storage::naming::ConversationName;
@@ -28,6 +29,7 @@ const NOTE_BYTES_MAX: usize = 1_024;
 
 impl RightsService {
     /// Places a hold. Everything that it covers is pinned when this returns.
+    #[boxed]
     pub async fn place_hold(
         &self,
         tenant_id: &TenantId,
@@ -244,6 +246,7 @@ impl RightsService {
     }
 
     /// Releases a hold. Deferred erasures and expiry then continue by themselves.
+    #[boxed]
     pub async fn release_hold(
         &self,
         tenant: &TenantId,
@@ -281,6 +284,7 @@ impl RightsService {
     }
 
     /// Returns a tenant's holds, ordered by review date.
+    #[boxed]
     pub async fn list_holds(
         &self,
         tenant: &TenantId,

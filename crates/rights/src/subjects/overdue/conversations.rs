@@ -1,5 +1,6 @@
 //! Empties a conversation that has ended, and whose key a restriction keeps.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::messaging::conversations::reply_error;
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::keeping::Keeper;
@@ -15,6 +16,7 @@ use crate::subjects::RightsService;
 
 impl RightsService {
     /// Removes all that nothing keeps of a conversation whose period after closing has ended.
+    #[boxed]
     pub async fn strip_expired(&self, tenant: Kid, id: ConversationId, kept: &mut Kept) -> ApiResult<()> {
         let keeping = Keeping::of(self.context.records(), tenant);
         self.strip_details(keeping, id, Removal::ByController, kept)

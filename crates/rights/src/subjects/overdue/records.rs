@@ -1,5 +1,6 @@
 //! Deletes the records of an expired day. The recipients of an attribute get an update, so that their copy ends too.
 
+use eunoe_boxed::boxed;
 use eunoe_chat::attribute_ids::attribute_id;
 use eunoe_chat::gate::permit::{self, Rules};
 use eunoe_chat::gate::subject::Subject;
@@ -29,6 +30,7 @@ pub(super) enum Which {
 
 impl RightsService {
     /// Precedes the erasure of an expired day key, after which nobody could tell the recipients what has expired.
+    #[boxed]
     pub async fn announce_expiry(&self, tenant: Kid, day: Kid) -> ApiResult<()> {
         let rules = self.gate.rules(tenant)?;
         let mut purposes = rules.settings.policy.iter().flat_map(|policy| &policy.purposes);

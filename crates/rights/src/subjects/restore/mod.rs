@@ -4,6 +4,7 @@
 mod replay;
 pub(super) mod stale;
 
+use eunoe_boxed::boxed;
 use eunoe_chat::gate::permit;
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::{self, retry_conflicts};
@@ -23,6 +24,7 @@ use crate::tenant_records::TenantRecords;
 
 impl RightsService {
     /// Returns a version of a tenant's policy, and its other settings.
+    #[boxed]
     pub async fn get_processing_policy(
         &self,
         tenant: &TenantId,
@@ -51,6 +53,7 @@ impl RightsService {
     }
 
     /// Ends the block that follows a restore. If this fails, the block stays and the call can be repeated.
+    #[boxed]
     pub async fn confirm_restore(
         &self,
         tenant: &TenantId,

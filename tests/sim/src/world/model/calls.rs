@@ -203,13 +203,12 @@ impl Calls {
             })],
         });
         let request = request!(policy::PutProcessingPolicyRequest { policy: Some(policy) });
-        Box::pin(
-            self.services
-                .policies
-                .put_processing_policy(&self.tenant, request),
-        )
-        .await
-        .map(drop)
+
+        self.services
+            .policies
+            .put_processing_policy(&self.tenant, request)
+            .await
+            .map(drop)
     }
 
     /// Makes messages expire after this many days, if any.
@@ -244,23 +243,23 @@ impl Calls {
             Op::Consent(_) => Box::pin(self.consent(subject, front_end)).await?,
             Op::ImportConsent(_) => {
                 let request = old_consent(subject, &id);
-                Box::pin(service.import_consents(tenant, request, staff)).await?;
+                service.import_consents(tenant, request, staff).await?;
             }
             Op::Start(..) => drop(Box::pin(self.start(who, &id, front_end)).await?),
             Op::Withdraw(_) => {
                 let purpose = name(Purpose::Offers);
                 let request = request!(rights::WithdrawConsentRequest { subject, purpose });
-                Box::pin(service.withdraw_consent(tenant, request, anyone)).await?;
+                service.withdraw_consent(tenant, request, anyone).await?;
             }
             Op::Object(_, purpose) => {
                 let purpose = name(purpose);
                 let request = request!(rights::ObjectToPurposeRequest { subject, purpose });
-                let objection = Box::pin(service.object_to_purpose(tenant, request, anyone)).await?;
+                let objection = service.object_to_purpose(tenant, request, anyone).await?;
                 return Ok(objection.decision.unwrap_or_default().case_id);
             }
             Op::Review(_) => {
                 let request = request!(rights::RequestReviewRequest { subject });
-                let review = Box::pin(service.request_review(tenant, request)).await?;
+                let review = service.request_review(tenant, request).await?;
                 return Ok(review.case.unwrap_or_default().id);
             }
             Op::Close(_, outcome) => Box::pin(self.close(id.clone(), outcome)).await?,
@@ -268,24 +267,24 @@ impl Calls {
             Op::Resume(_, purpose) => Box::pin(self.complete(subject, purpose, true, staff)).await?,
             Op::Restrict(_) => {
                 let request = request!(rights::RestrictSubjectRequest { subject });
-                Box::pin(service.restrict_subject(tenant, request, anyone)).await?;
+                service.restrict_subject(tenant, request, anyone).await?;
             }
             Op::Lift(_) => {
                 let informed = true;
                 let request = request!(rights::LiftRestrictionRequest { subject, informed });
-                Box::pin(service.lift_restriction(tenant, request, staff)).await?;
+                service.lift_restriction(tenant, request, staff).await?;
             }
             Op::Link { person, .. } => {
                 let visitor = subject;
                 let person = reference(person);
                 let request = request!(rights::LinkSubjectRequest { visitor, person });
-                Box::pin(service.link_subject(tenant, request, PLATFORM)).await?;
+                service.link_subject(tenant, request, PLATFORM).await?;
             }
             Op::Widen => Box::pin(self.put_policy(&id)).await?,
             Op::Hold(_) => return Box::pin(self.hold(subject)).await,
             Op::Release(_) => {
                 let request = request!(rights::ReleaseHoldRequest { hold_id: id.clone() });
-                Box::pin(service.release_hold(tenant, request)).await?;
+                service.release_hold(tenant, request).await?;
             }
             Op::Erase(_, wait) => return Box::pin(self.erase(by, who, wait, id)).await,
             Op::Cancel(_) => Box::pin(self.cancel(&id)).await?,
@@ -305,13 +304,7 @@ impl Calls {
             purpose: "accounts".into(),
             attributes
         });
-        Box::pin(RightsService::set_attributes(
-            &self.services.rights,
-            &self.tenant,
-            request,
-            PLATFORM,
-        ))
-        .await?;
+        RightsService::set_attributes(&self.services.rights, &self.tenant, request, PLATFORM).await?;
         let request = request!(accountability::GetHandlesRequest {
             subject: reference(who)
         });
@@ -492,12 +485,11 @@ impl Calls {
     /// Creates a conversation with the reference `text`.
     pub(super) async fn create(&self, chat: Chat, text: &str) -> ApiResult<ConversationId> {
         let new = conversation(chat, text);
-        let (view, _) = Box::pin(
-            self.services
-                .chat
-                .create_conversation(&self.tenant, PLATFORM, new),
-        )
-        .await?;
+        let (view, _) = self
+            .services
+            .chat
+            .create_conversation(&self.tenant, PLATFORM, new)
+            .await?;
         Ok(view.id)
     }
 
@@ -541,16 +533,18 @@ impl Calls {
             add_labels: vec![text.to_owned()],
             title: chat.renames.then(|| text.to_owned())
         });
-        Box::pin(self.services.desk.update_conversation(
-            Target {
-                tenant: &self.tenant,
-                name: &target,
-                purpose: &name(chat.purpose),
-            },
-            PLATFORM,
-            &change,
-        ))
-        .await?;
+        self.services
+            .desk
+            .update_conversation(
+                Target {
+                    tenant: &self.tenant,
+                    name: &target,
+                    purpose: &name(chat.purpose),
+                },
+                PLATFORM,
+                &change,
+            )
+            .await?;
         Ok(id)
     }
 }

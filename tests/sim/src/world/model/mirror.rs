@@ -118,13 +118,11 @@ impl Keeper {
             relist: true,
             ..Default::default()
         };
-        let mut watch = Box::pin(
-            calls
-                .services
-                .desk
-                .watch_changes(&calls.tenant, PLATFORM, request),
-        )
-        .await?;
+        let mut watch = calls
+            .services
+            .desk
+            .watch_changes(&calls.tenant, PLATFORM, request)
+            .await?;
         for _ in 0..responses {
             let Some(response) = watch.try_next().await? else {
                 break;
@@ -177,7 +175,11 @@ impl Calls {
             page_size: 100,
             ..Default::default()
         };
-        let page = Box::pin(self.services.desk.list_inbox(&self.tenant, PLATFORM, request)).await?;
+        let page = self
+            .services
+            .desk
+            .list_inbox(&self.tenant, PLATFORM, request)
+            .await?;
         Ok(page.entries.iter().map(|entry| entry.conversation.id).collect())
     }
 

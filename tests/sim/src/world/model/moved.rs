@@ -66,8 +66,11 @@ impl Calls {
                 page_token,
                 counts_only
             });
-            let page: ExportMoveResponse =
-                Box::pin(self.services.moves.export_move(&self.tenant, request, caller)).await?;
+            let page: ExportMoveResponse = self
+                .services
+                .moves
+                .export_move(&self.tenant, request, caller)
+                .await?;
             part.header = page.header;
             part.items.extend(page.items);
             for (kind, count) in page.counts {
@@ -88,7 +91,11 @@ impl Calls {
         items: Vec<MoveItem>,
     ) -> ApiResult<KidMask> {
         let request = request!(rights::ImportMoveRequest { header, items });
-        let response = Box::pin(self.services.moves.import_move(&self.tenant, request, caller)).await?;
+        let response = self
+            .services
+            .moves
+            .import_move(&self.tenant, request, caller)
+            .await?;
         Ok(KidMask(erasure_id(&response.id_mask).0))
     }
 }
@@ -128,7 +135,7 @@ impl Sequence {
         self.tenant = source;
         self.call(|calls| async move {
             let request = rights::CancelMoveRequest::default();
-            Box::pin(calls.services.moves.cancel_move(&calls.tenant, request)).await
+            calls.services.moves.cancel_move(&calls.tenant, request).await
         })
         .await?;
         Ok(Ok((target, mask)))
@@ -162,7 +169,11 @@ impl Sequence {
         );
         self.call(move |calls| async move {
             let request = request!(rights::FinishMoveRequest { header: part.header });
-            Box::pin(calls.services.moves.finish_move(&calls.tenant, request, caller)).await
+            calls
+                .services
+                .moves
+                .finish_move(&calls.tenant, request, caller)
+                .await
         })
         .await?;
         Ok(mask)

@@ -85,7 +85,9 @@ impl Calls {
         let page = service
             .messages(&self.tenant, by, &chat, &purpose, request)
             .await?;
-        let view = Box::pin(service.get_conversation(&self.tenant, by, &chat, &purpose)).await?;
+        let view = service
+            .get_conversation(&self.tenant, by, &chat, &purpose)
+            .await?;
         let naming = view.naming.ok().filter(|it| it.external_ref == text);
         let children = page.messages.iter().filter_map(|it| it.children.as_ref());
         let mut annotations = children
@@ -113,12 +115,11 @@ impl Calls {
         let request = request!(rights::ExportSubjectRequest {
             subject: reference(who)
         });
-        let mut items = Box::pin(
-            self.services
-                .rights
-                .export_subject(&self.tenant, PLATFORM, request),
-        )
-        .await?;
+        let mut items = self
+            .services
+            .rights
+            .export_subject(&self.tenant, PLATFORM, request)
+            .await?;
         let mut texts = Vec::new();
         while let Some(item) = items.try_next().await? {
             if let ExportItem::Message(message) = item {
@@ -133,7 +134,11 @@ impl Calls {
         let request = request!(rights::FindSubjectsRequest {
             query: address(person)
         });
-        let found = Box::pin(self.services.requests.find_subjects(&self.tenant, request, DPO)).await?;
+        let found = self
+            .services
+            .requests
+            .find_subjects(&self.tenant, request, DPO)
+            .await?;
         Ok(found.subjects.into_iter().map(|it| it.subject).collect())
     }
 
@@ -158,7 +163,8 @@ impl Calls {
             recipient: RECIPIENT.into(),
             page_size: 200
         });
-        let pulled = Box::pin(service.pull_notifications(&self.tenant, request, PLATFORM, false))
+        let pulled = service
+            .pull_notifications(&self.tenant, request, PLATFORM, false)
             .await?
             .notifications;
         if !pulled.is_empty() {
@@ -166,7 +172,7 @@ impl Calls {
                 recipient: RECIPIENT.into(),
                 ids: pulled.iter().map(|it| it.id.clone()).collect()
             });
-            Box::pin(service.ack_notifications(&self.tenant, request, PLATFORM)).await?;
+            service.ack_notifications(&self.tenant, request, PLATFORM).await?;
         }
         Ok(pulled)
     }

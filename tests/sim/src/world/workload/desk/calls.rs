@@ -177,9 +177,7 @@ impl Ticket {
                     tenant: TENANT,
                     profile: Profile::Support(Person(self.number)),
                 });
-                Box::pin(services.chat.create_conversation(tenant, by, new))
-                    .await?
-                    .0
+                services.chat.create_conversation(tenant, by, new).await?.0
             }
             Change::Write(who, text, time) => {
                 let message = MessageInput {
@@ -202,24 +200,30 @@ impl Ticket {
                 )
                 .await?
             }
-            Change::Add(who) => Box::pin(services.desk.add_participant(target, by, self.person(who))).await?,
+            Change::Add(who) => {
+                services
+                    .desk
+                    .add_participant(target, by, self.person(who))
+                    .await?
+            }
             Change::Remove(who) => {
-                Box::pin(
-                    services
-                        .desk
-                        .remove_participant(target, by, &self.person(who).subject),
-                )
-                .await?
+                services
+                    .desk
+                    .remove_participant(target, by, &self.person(who).subject)
+                    .await?
             }
             Change::Label => {
                 let request = UpdateConversationRequest {
                     add_labels: vec![LABEL.into()],
                     ..Default::default()
                 };
-                Box::pin(services.desk.update_conversation(target, by, &request)).await?
+                services.desk.update_conversation(target, by, &request).await?
             }
             Change::Close => {
-                Box::pin(services.chat.close_conversation(tenant, by, name, PURPOSE, None)).await?
+                services
+                    .chat
+                    .close_conversation(tenant, by, name, PURPOSE, None)
+                    .await?
             }
             Change::Reopen => Box::pin(services.desk.reopen(target, by)).await?,
             Change::Erase(scope) => return Box::pin(self.erase(services, tenant, scope)).await,
@@ -277,7 +281,10 @@ impl Ticket {
                 }
             }
             Look::Conversation => {
-                let view = Box::pin(services.chat.get_conversation(tenant, caller, name, PURPOSE)).await?;
+                let view = services
+                    .chat
+                    .get_conversation(tenant, caller, name, PURPOSE)
+                    .await?;
                 view.head.0
             }
             Look::Inbox | Look::LabelledInbox => {
@@ -290,9 +297,7 @@ impl Ticket {
                     }),
                     ..Default::default()
                 };
-                let entries = Box::pin(services.desk.list_inbox(tenant, caller, request))
-                    .await?
-                    .entries;
+                let entries = services.desk.list_inbox(tenant, caller, request).await?.entries;
                 entries.iter().filter(|it| it.conversation.id == self.id).count() as u64
             }
             Look::Search(text) => {

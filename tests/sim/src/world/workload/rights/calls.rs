@@ -110,9 +110,12 @@ impl Case {
         let subject = names::reference(self.person);
         let by = &caller::Caller::PLATFORM;
         match act {
-            Act::PutPolicy => {
-                drop(Box::pin(services.policies.put_processing_policy(tenant, policy_request())).await?)
-            }
+            Act::PutPolicy => drop(
+                services
+                    .policies
+                    .put_processing_policy(tenant, policy_request())
+                    .await?,
+            ),
             Act::Create => Box::pin(self.create(services, tenant)).await?,
             Act::ShowNotice => {
                 let request = RecordNoticeShownRequest {
@@ -120,7 +123,7 @@ impl Case {
                     notice: NOTICE.into(),
                     ..Default::default()
                 };
-                Box::pin(services.rights.record_notice_shown(tenant, request)).await?;
+                services.rights.record_notice_shown(tenant, request).await?;
             }
             Act::Consent => {
                 let request = RecordConsentRequest {
@@ -130,7 +133,7 @@ impl Case {
                     method: ConsentMethod::Checkbox.into(),
                     ..Default::default()
                 };
-                Box::pin(services.rights.record_consent(tenant, request, by)).await?;
+                services.rights.record_consent(tenant, request, by).await?;
             }
             Act::Withdraw => {
                 let request = WithdrawConsentRequest {
@@ -138,14 +141,14 @@ impl Case {
                     purpose: name(Purpose::Offers),
                     ..Default::default()
                 };
-                Box::pin(services.rights.withdraw_consent(tenant, request, by)).await?;
+                services.rights.withdraw_consent(tenant, request, by).await?;
             }
             Act::Restrict => {
                 let request = RestrictSubjectRequest {
                     subject,
                     ..Default::default()
                 };
-                Box::pin(services.rights.restrict_subject(tenant, request, by)).await?;
+                services.rights.restrict_subject(tenant, request, by).await?;
             }
             Act::Lift => {
                 let request = LiftRestrictionRequest {
@@ -153,7 +156,7 @@ impl Case {
                     informed: true,
                     ..Default::default()
                 };
-                Box::pin(services.rights.lift_restriction(tenant, request, by)).await?;
+                services.rights.lift_restriction(tenant, request, by).await?;
             }
             Act::Hold(scope) => Box::pin(self.place_hold(services, tenant, scope)).await?,
             Act::Release => {
@@ -161,7 +164,7 @@ impl Case {
                     hold_id: self.hold.clone(),
                     ..Default::default()
                 };
-                Box::pin(services.rights.release_hold(tenant, request)).await?;
+                services.rights.release_hold(tenant, request).await?;
             }
             Act::Erase(scope) => Box::pin(self.erase(services, tenant, scope)).await?,
             Act::Append(purpose, text) => {

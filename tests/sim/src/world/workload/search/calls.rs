@@ -175,7 +175,9 @@ impl Call {
                     caller: names::DPO,
                     person: names::requester("dpo"),
                 };
-                return Box::pin(services.erasure.cancel_erasure(tenant, &id, &by))
+                return services
+                    .erasure
+                    .cancel_erasure(tenant, &id, &by)
                     .await
                     .map(erasure);
             }
