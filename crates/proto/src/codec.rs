@@ -15,13 +15,14 @@ const INITIAL_BUFFER_BYTES: usize = 1 << 10;
 /// Stream messages that are ready are sent together, up to this many bytes.
 const YIELD_THRESHOLD_BYTES: usize = 32 << 10;
 
-fn buffers() -> BufferSettings {
+/// The sizes of a call's buffers.
+pub fn buffers() -> BufferSettings {
     BufferSettings::new(INITIAL_BUFFER_BYTES, YIELD_THRESHOLD_BYTES)
 }
 
 /// Encodes `T` and decodes `U`.
 #[derive(Default)]
-pub(crate) struct SizedCodec<T, U>(PhantomData<(T, U)>);
+pub struct SizedCodec<T, U>(PhantomData<(T, U)>);
 
 impl<T: Message + 'static, U: Message + Default + 'static> Codec for SizedCodec<T, U> {
     type Encode = T;

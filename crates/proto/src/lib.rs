@@ -2,7 +2,7 @@
 //! request that is logged by accident reveals its type but no content.
 #![allow(clippy::all, missing_docs, unreachable_pub)]
 
-mod codec;
+pub mod codec;
 
 /// The descriptors of all public and internal services, for reflection.
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));

@@ -1,9 +1,9 @@
-//! The descriptors of the public methods, for JSON, reflection and audit events.
+//! The descriptors of the public methods, for routes, JSON, reflection and audit events.
 
 use std::sync::LazyLock;
 
 use prost::Message as _;
-use prost_reflect::{DescriptorPool, MethodDescriptor};
+use prost_reflect::{DescriptorPool, MethodDescriptor, ServiceDescriptor};
 use prost_types::FileDescriptorSet;
 
 pub(crate) static POOL: LazyLock<DescriptorPool> = LazyLock::new(|| {
@@ -24,6 +24,12 @@ pub(crate) static POOL: LazyLock<DescriptorPool> = LazyLock::new(|| {
     }
     pool
 });
+
+/// Returns the methods of a service, whose name includes its package.
+pub(crate) fn methods_of(service: &str) -> Vec<MethodDescriptor> {
+    let service = POOL.get_service_by_name(service);
+    service.iter().flat_map(ServiceDescriptor::methods).collect()
+}
 
 /// Returns the method with the path `/package.Service/Method`.
 pub(crate) fn method(path: &str) -> Option<MethodDescriptor> {

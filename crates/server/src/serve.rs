@@ -21,8 +21,7 @@ use crate::peer::{CONNECTION_WINDOW_BYTES, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT
 use crate::telemetry::Calls;
 use crate::tls::{Acceptor, ConnectionIdentity};
 
-/// Maximum size of a client request: a batch plus protobuf overhead. Set on each service with
-/// `max_decoding_message_size`.
+/// Maximum size of a client request: a batch plus protobuf overhead.
 pub const REQUEST_BYTES_MAX: usize = 5 << 20;
 /// Maximum size of a request's headers.
 const HEADER_BYTES_MAX: u32 = 16 << 10;

@@ -331,7 +331,7 @@ pub(crate) fn note_error(error: &ApiError) {
 }
 
 /// Notes the request of a privileged call. If its event is written before it runs, returns the wait for that.
-pub(crate) fn note_request(encode: impl FnOnce() -> Vec<u8>) -> Option<BoxFuture<'static, ApiResult<()>>> {
+pub(crate) fn note_request(encode: &dyn Fn() -> Vec<u8>) -> Option<BoxFuture<'static, ApiResult<()>>> {
     let trace = current()?;
     let privileged = trace.privileged.as_ref()?;
     let recording = privileged.recording;
@@ -373,7 +373,7 @@ pub(crate) fn note_request(encode: impl FnOnce() -> Vec<u8>) -> Option<BoxFuture
 }
 
 /// Notes the response of a privileged call, or with `None` the start of its stream.
-pub(crate) fn note_response(encode: impl FnOnce() -> Option<Vec<u8>>) {
+pub(crate) fn note_response(encode: &dyn Fn() -> Option<Vec<u8>>) {
     let Some(trace) = current() else { return };
     let Some(call) = &trace.privileged else { return };
     let mut found = trace.found();

@@ -6,11 +6,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::health::Faults;
 use eunoe_proto::accountability as proto;
-use eunoe_proto::accountability::breach_service_server::BreachService;
-use eunoe_proto::accountability::document_service_server::DocumentService;
-use eunoe_proto::accountability::ledger_service_server::LedgerService;
-use eunoe_proto::accountability::recipient_service_server::RecipientService;
-use eunoe_proto::accountability::report_service_server::ReportService;
 use eunoe_rights::accountability::AccountabilityService;
 use futures::FutureExt as _;
 
@@ -100,7 +95,7 @@ impl Accountability {
 }
 
 service! {
-    RecipientService, for Accountability {
+    RECIPIENT: recipient_service_server for Accountability {
         pull_notifications(PullNotificationsRequest) -> PullNotificationsResponse = pull(caller, body);
         ack_notifications(AckNotificationsRequest, accessor) -> AckNotificationsResponse;
         waive_notification(WaiveNotificationRequest) -> WaiveNotificationResponse;
@@ -111,25 +106,24 @@ service! {
 }
 
 service! {
-    LedgerService, for Accountability {
+    LEDGER: ledger_service_server for Accountability {
         list_accesses(ListAccessesRequest.subject, accessor) -> ListAccessesResponse;
         list_unusual_readers(ListUnusualReadersRequest) -> ListUnusualReadersResponse;
     }
 }
 
 service! {
-    BreachService, for Accountability {
+    BREACH: breach_service_server for Accountability {
         open_breach(OpenBreachRequest) -> OpenBreachResponse;
         update_breach(UpdateBreachRequest) -> UpdateBreachResponse;
         list_breaches(ListBreachesRequest) -> ListBreachesResponse;
         list_affected(ListAffectedRequest) -> ListAffectedResponse;
-        get_breach_report(GetBreachReportRequest) -> [GetBreachReportResponse] as GetBreachReportStream
-            = report(caller, body);
+        get_breach_report(GetBreachReportRequest) -> [GetBreachReportResponse] = report(caller, body);
     }
 }
 
 service! {
-    DocumentService, for Accountability {
+    DOCUMENT: document_service_server for Accountability {
         add_document(AddDocumentRequest) -> AddDocumentResponse;
         revoke_document(RevokeDocumentRequest) -> RevokeDocumentResponse;
         list_documents(ListDocumentsRequest) -> ListDocumentsResponse;
@@ -137,7 +131,7 @@ service! {
 }
 
 service! {
-    ReportService, for Accountability {
+    REPORT: report_service_server for Accountability {
         get_record_of_processing(GetRecordOfProcessingRequest) -> GetRecordOfProcessingResponse;
         check_tenant(CheckTenantRequest) -> CheckTenantResponse;
         get_evidence_pack(GetEvidencePackRequest) -> GetEvidencePackResponse = pack(caller, body);

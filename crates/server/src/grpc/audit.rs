@@ -7,7 +7,6 @@ use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::health::Faults;
 use eunoe_evidence::{Logged, LoggedStatement};
 use eunoe_proto::audit as proto;
-use eunoe_proto::audit::audit_service_server::AuditService;
 use eunoe_types::{ErrorCode, Role};
 
 use super::service::service;
@@ -143,7 +142,7 @@ pub(super) fn api_error(error: AuditError) -> ApiError {
 }
 
 service! {
-    AuditService, for Audits {
+    AUDIT: audit_service_server for Audits {
         get_checkpoint(GetCheckpointRequest) -> GetCheckpointResponse = checkpoint();
         get_tile(GetTileRequest) -> GetTileResponse = tile(body);
         get_policy(GetPolicyRequest) -> GetPolicyResponse = policy();

@@ -7,7 +7,6 @@ use eunoe_chat::messaging::{ChatService, ConversationName, NewConversation, Read
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::health::Faults;
 use eunoe_proto::chat as proto;
-use eunoe_proto::chat::chat_service_server;
 use eunoe_proto::chat::create_result;
 use eunoe_types::{TenantId, limits};
 use futures::StreamExt;
@@ -443,7 +442,7 @@ impl Chat {
 }
 
 service! {
-    chat_service_server::ChatService, for Chat {
+    CHAT: chat_service_server for Chat {
         create_conversation(CreateConversationRequest) -> CreateConversationResponse = create(caller, body);
         create_conversations(CreateConversationsRequest) -> CreateConversationsResponse = create_many(caller, body);
         get_conversation(GetConversationRequest) -> GetConversationResponse = get(caller, body);
@@ -452,19 +451,15 @@ service! {
         append_message(AppendMessageRequest) -> AppendMessageResponse = append(caller, body);
         append_messages(AppendMessagesRequest) -> AppendMessagesResponse = append_many(caller, body);
         append_atomically(AppendAtomicallyRequest) -> AppendAtomicallyResponse = append_all(caller, body);
-        stream_append([StreamAppendRequest]) -> [StreamAppendResponse] as StreamAppendStream
-            = append_stream(caller, body);
+        stream_append([StreamAppendRequest]) -> [StreamAppendResponse] = append_stream(caller, body);
         get_message(GetMessageRequest) -> GetMessageResponse = message(caller, body);
         list_messages(ListMessagesRequest) -> ListMessagesResponse = messages(caller, body);
         edit_message(EditMessageRequest) -> EditMessageResponse = edit(caller, body);
         redact_message(RedactMessageRequest) -> RedactMessageResponse = redact(caller, body);
         put_attachment([PutAttachmentRequest]) -> PutAttachmentResponse = upload(caller, body);
-        get_attachment(GetAttachmentRequest) -> [GetAttachmentResponse] as GetAttachmentStream
-            = download(caller, body);
-        tail_conversation(TailConversationRequest) -> [TailConversationResponse] as TailConversationStream
-            = tail(caller, body);
-        tail_conversations([TailConversationsRequest]) -> [TailConversationsResponse] as TailConversationsStream
-            = feed(caller, body);
+        get_attachment(GetAttachmentRequest) -> [GetAttachmentResponse] = download(caller, body);
+        tail_conversation(TailConversationRequest) -> [TailConversationResponse] = tail(caller, body);
+        tail_conversations([TailConversationsRequest]) -> [TailConversationsResponse] = feed(caller, body);
         typing(TypingRequest) -> TypingResponse = relay_typing(caller, body);
         send_draft(SendDraftRequest) -> SendDraftResponse = draft(caller, body);
     }

@@ -13,7 +13,6 @@ use eunoe_desk::search::Hit;
 use eunoe_desk::watch::InboxWatches;
 use eunoe_desk::{DeskService, changes};
 use eunoe_proto::desk as proto;
-use eunoe_proto::desk::desk_service_server;
 use eunoe_types::{Seq, TenantId};
 use futures::StreamExt as _;
 
@@ -379,12 +378,11 @@ fn assignee(named: &str) -> ApiResult<Option<String>> {
 }
 
 service! {
-    desk_service_server::DeskService, for Desk {
+    DESK: desk_service_server for Desk {
         list_inbox(ListInboxRequest) -> ListInboxResponse = list(caller, body);
         list_summaries(ListSummariesRequest) -> ListSummariesResponse = summaries(caller, body);
-        watch_inbox(WatchInboxRequest) -> [WatchInboxResponse] as WatchInboxStream = watch(caller, body);
-        watch_changes(WatchChangesRequest) -> [WatchChangesResponse] as WatchChangesStream
-            = watch_all(caller, body);
+        watch_inbox(WatchInboxRequest) -> [WatchInboxResponse] = watch(caller, body);
+        watch_changes(WatchChangesRequest) -> [WatchChangesResponse] = watch_all(caller, body);
         list_changes(ListChangesRequest) -> ListChangesResponse = changes_of(caller, body);
         search_messages(SearchMessagesRequest) -> SearchMessagesResponse = search(caller, body);
         reopen_conversation(ReopenConversationRequest) -> ReopenConversationResponse = reopen(caller, body);

@@ -11,7 +11,6 @@ use eunoe_crypto::KeyKind;
 use eunoe_evidence::{Grade, Ticket};
 use eunoe_node::services::Services;
 use eunoe_proto::erasure as proto;
-use eunoe_proto::erasure::erasure_service_server;
 use eunoe_proto::erasure::request_erasure_request::Target;
 use eunoe_rights::erasure::ErasureService;
 use eunoe_rights::erasure::cancel::ErasureCanceller;
@@ -426,7 +425,7 @@ fn kind(tag: u8, is_of_purpose: bool) -> proto::ErasureKind {
 }
 
 service! {
-    erasure_service_server::ErasureService, for Erasures {
+    ERASURE: erasure_service_server for Erasures {
         request_erasure(RequestErasureRequest) -> RequestErasureResponse = request(caller, body);
         get_erasure(GetErasureRequest) -> GetErasureResponse = get(caller, body);
         list_erasures(ListErasuresRequest) -> ListErasuresResponse = list(caller, body);
@@ -436,7 +435,6 @@ service! {
         get_erasure_brake(GetErasureBrakeRequest) -> GetErasureBrakeResponse = brake(caller, body);
         decide_braked_erasures(DecideBrakedErasuresRequest) -> DecideBrakedErasuresResponse
             = decide(caller, body);
-        watch_erasure(WatchErasureRequest) -> [WatchErasureResponse] as WatchErasureStream
-            = watch(caller, body);
+        watch_erasure(WatchErasureRequest) -> [WatchErasureResponse] = watch(caller, body);
     }
 }

@@ -335,7 +335,7 @@ const WORK_SEALED: [&str; 4] = [
 ];
 
 /// Returns the names of the services that clients may call.
-pub(super) fn services() -> impl Iterator<Item = &'static str> {
+pub(crate) fn services() -> impl Iterator<Item = &'static str> {
     METHODS.iter().map(|(name, _)| *name)
 }
 

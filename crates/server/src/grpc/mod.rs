@@ -3,6 +3,7 @@
 
 mod abort;
 mod accountability;
+mod api;
 mod append;
 mod audit;
 mod auth;
@@ -11,6 +12,7 @@ mod chat;
 mod cluster;
 mod convert;
 mod desk;
+mod dispatch;
 mod erasure;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
@@ -29,14 +31,15 @@ mod tails;
 mod transfers;
 
 pub use accountability::Accountability;
+pub(crate) use api::Api;
 pub use audit::Audits;
 pub use chat::Chat;
 pub use cluster::{Cluster, ClusterContext};
 pub use desk::Desk;
 pub use erasure::Erasures;
 pub use gate::{Gate, Gated, Roles};
-pub(crate) use methods::method_names;
 pub use methods::{audit_of, roles};
+pub(crate) use methods::{method_names, services};
 pub use policy::Policies;
 pub(crate) use reflection::reflection;
 pub(crate) use response::past_deadline;

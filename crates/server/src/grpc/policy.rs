@@ -8,7 +8,6 @@ use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::health::Faults;
 use eunoe_node::services::Services;
 use eunoe_proto::policy as proto;
-use eunoe_proto::policy::policy_service_server::PolicyService;
 use eunoe_rights::policy;
 use eunoe_rights::subjects::RightsService;
 use eunoe_types::{RetentionPeriods, limits};
@@ -124,7 +123,7 @@ pub(super) fn new_retention(request: proto::PutRetentionRequest) -> ApiResult<Ne
 }
 
 service! {
-    PolicyService, for Policies {
+    POLICY: policy_service_server for Policies {
         put_processing_policy(PutProcessingPolicyRequest) -> PutProcessingPolicyResponse;
         get_processing_policy(GetProcessingPolicyRequest) -> GetProcessingPolicyResponse in rights;
         put_reference_rule(PutReferenceRuleRequest) -> PutReferenceRuleResponse;

@@ -9,13 +9,8 @@ use eunoe_cluster::health::Faults;
 use eunoe_node::services::Services;
 use eunoe_proto::rights as proto;
 use eunoe_proto::rights::CaseStepKind;
-use eunoe_proto::rights::case_service_server::CaseService;
-use eunoe_proto::rights::consent_service_server::ConsentService;
 use eunoe_proto::rights::export_subject_response::Item;
-use eunoe_proto::rights::hold_service_server::HoldService;
-use eunoe_proto::rights::move_service_server::MoveService;
 use eunoe_proto::rights::rectify_message_request::Message;
-use eunoe_proto::rights::subject_service_server::SubjectService;
 use eunoe_rights::requests::RequestService;
 use eunoe_rights::subjects::RightsService;
 use eunoe_rights::subjects::export::stream::ExportItem;
@@ -280,7 +275,7 @@ fn export_item(item: ExportItem) -> proto::ExportSubjectResponse {
 }
 
 service! {
-    ConsentService, for Rights {
+    CONSENT: consent_service_server for Rights {
         get_notice(GetNoticeRequest) -> GetNoticeResponse;
         record_notice_shown(RecordNoticeShownRequest) -> RecordNoticeShownResponse = shown(caller, body);
         record_consent(RecordConsentRequest) -> RecordConsentResponse = consent(caller, body);
@@ -292,7 +287,7 @@ service! {
 }
 
 service! {
-    SubjectService, for Rights {
+    SUBJECT: subject_service_server for Rights {
         get_subject(GetSubjectRequest) -> GetSubjectResponse = subject(caller, body);
         get_inventory(GetInventoryRequest) -> GetInventoryResponse = inventory(caller, body);
         restrict_subject(RestrictSubjectRequest) -> RestrictSubjectResponse = restrict(caller, body);
@@ -304,8 +299,7 @@ service! {
         set_attributes(SetAttributesRequest.subject, accessor) -> SetAttributesResponse;
         get_attributes(GetAttributesRequest.subject, accessor) -> GetAttributesResponse;
         link_subject(LinkSubjectRequest, accessor) -> LinkSubjectResponse;
-        export_subject(ExportSubjectRequest) -> [ExportSubjectResponse] as ExportSubjectStream
-            = export(caller, body);
+        export_subject(ExportSubjectRequest) -> [ExportSubjectResponse] = export(caller, body);
         rectify_message(RectifyMessageRequest) -> RectifyMessageResponse = rectify(caller, body);
         rectify_attribute(RectifyAttributeRequest, accessor) -> RectifyAttributeResponse;
         find_subjects(FindSubjectsRequest) -> FindSubjectsResponse = find(caller, body);
@@ -315,7 +309,7 @@ service! {
 }
 
 service! {
-    CaseService, for Rights {
+    CASE: case_service_server for Rights {
         open_case(OpenCaseRequest) -> OpenCaseResponse = open(caller, body);
         set_file_number(SetFileNumberRequest) -> SetFileNumberResponse in cases;
         get_case(GetCaseRequest) -> GetCaseResponse in cases;
@@ -327,7 +321,7 @@ service! {
 }
 
 service! {
-    HoldService, for Rights {
+    HOLD: hold_service_server for Rights {
         place_hold(PlaceHoldRequest) -> PlaceHoldResponse;
         release_hold(ReleaseHoldRequest) -> ReleaseHoldResponse;
         list_holds(ListHoldsRequest) -> ListHoldsResponse;
@@ -336,7 +330,7 @@ service! {
 }
 
 service! {
-    MoveService, for Rights {
+    MOVE: move_service_server for Rights {
         start_move(StartMoveRequest) -> StartMoveResponse in moves;
         cancel_move(CancelMoveRequest) -> CancelMoveResponse in moves;
         export_move(ExportMoveRequest, accessor) -> ExportMoveResponse in moves;

@@ -29,8 +29,9 @@ pub(super) fn tenant_for(
     Ok(tenant)
 }
 
-/// Implements a service for a type with the field `faults`, with one line for each method. Messages are from the
-/// module `proto`, and `[Message]` is a stream of them. Every method requires an authenticated caller.
+/// Declares a constant [`Service`](super::dispatch::Service) of a type with the field `faults`, with one line for each
+/// method. Messages are from the module `proto`, and `[Message]` is a stream of them. Every method requires an
+/// authenticated caller.
 ///
 /// * `method(Request) -> Response;` checks the tenant and calls the method of the same name on the field
 ///   `service`. `Request.field` marks the field that names a person, by default the caller, and `, accessor` passes the caller too.
@@ -39,49 +40,64 @@ pub(super) fn tenant_for(
 ///   arguments that it takes. It checks the tenant.
 macro_rules! service {
     (
-        $service:path, for $type:ty {$(
+        $name:ident: $module:ident for $type:ty {$(
             $method:ident($request:tt $(.$subject:ident)? $(, $describe:ident)?) -> $response:tt
-                $(as $stream:ident)? $(in $field:ident)? $(= $handler:ident $arguments:tt)?;
+                $(in $field:ident)? $(= $handler:ident $arguments:tt)?;
         )*}
     ) => {
-        impl $service for $type {$(
-            $(type $stream = service!(@response $response);)?
-
-            // The signature that `async_trait` gives the method.
-            fn $method<'this: 'call, 'call>(
-                &'this self,
-                request: tonic::Request<service!(@request $request)>,
-            ) -> $crate::grpc::service::Call<'call, service!(@response $response)> {
+        pub(in crate::grpc) const $name: $crate::grpc::dispatch::Service<$type> = $crate::grpc::dispatch::Service {
+            name: proto::$module::SERVICE_NAME,
+            methods: &[$({
                 // The compiler caches its proofs of `Send` for each set of lifetime bounds. This function has none,
                 // so all methods share the proofs about the node's types, which are slow.
-                fn start(
+                async fn $method(
                     this: &$type,
                     request: tonic::Request<service!(@request $request)>,
-                ) -> $crate::grpc::service::Call<'_, service!(@response $response)> {
-                    Box::pin(async move {
-                        let call = async {
-                            let (_caller, _body) = ($crate::grpc::auth::caller(&request)?, request.into_inner());
-                            let written = $crate::audit_trail::trace::note_request(|| {
-                                service!(@encoded $request _body).unwrap_or_default()
-                            });
-                            if let Some(written) = written {
-                                written.await?;
-                            }
-                            service!(
-                                @call this, _caller, _body, $method[$($subject)?][$($describe)?][$($field)?]
-                                $($handler $arguments)?
-                            )
-                        };
-                        let response: tonic::Response<service!(@response $response)> =
-                            $crate::grpc::status::respond(call.await, &this.faults)?;
-                        let _message = response.get_ref();
-                        $crate::audit_trail::trace::note_response(|| service!(@encoded $response *_message));
-                        Ok(response)
-                    })
+                ) -> Result<tonic::Response<service!(@response $response)>, tonic::Status> {
+                    let call = async {
+                        let _caller = $crate::grpc::auth::caller(&request)?;
+                        let _body = request.into_inner();
+                        let written = $crate::audit_trail::trace::note_request(&|| {
+                            service!(@encoded $request _body).unwrap_or_default()
+                        });
+                        if let Some(written) = written {
+                            written.await?;
+                        }
+                        service!(
+                            @call this, _caller, _body, $method[$($subject)?][$($describe)?][$($field)?]
+                            $($handler $arguments)?
+                        )
+                    };
+                    let response: tonic::Response<service!(@response $response)> =
+                        $crate::grpc::status::respond(call.await, &this.faults)?;
+                    let _message = response.get_ref();
+                    $crate::audit_trail::trace::note_response(&|| service!(@encoded $response *_message));
+                    Ok(response)
                 }
-                start(self, request)
-            }
-        )*}
+                $crate::grpc::dispatch::Method {
+                    request: stringify!($request),
+                    response: stringify!($response),
+                    call: |this, request| service!(@dispatch $method, this, request, $request $response),
+                }
+            },)*],
+        };
+    };
+    (@dispatch $method:ident, $this:ident, $request:ident, $in:ident $out:ident) => {
+        $crate::grpc::dispatch::unary($this, $request, |this, request| {
+            Box::pin(async move {
+                let response = $method(this, $crate::grpc::dispatch::decode(request)?).await?;
+                Ok(response.map(|message| prost::Message::encode_to_vec(&message)))
+            })
+        })
+    };
+    (@dispatch $method:ident, $this:ident, $request:ident, $in:ident [$out:ident]) => {
+        $crate::grpc::dispatch::server_streaming($this, $request, |this, request| Box::pin($method(this, request)))
+    };
+    (@dispatch $method:ident, $this:ident, $request:ident, [$in:ident] $out:ident) => {
+        $crate::grpc::dispatch::client_streaming($this, $request, |this, request| Box::pin($method(this, request)))
+    };
+    (@dispatch $method:ident, $this:ident, $request:ident, [$in:ident] [$out:ident]) => {
+        $crate::grpc::dispatch::streaming($this, $request, |this, request| Box::pin($method(this, request)))
     };
     (@encoded [$message:ident] $value:expr) => { None::<Vec<u8>> };
     (@encoded $message:ident $value:expr) => { Some(prost::Message::encode_to_vec(&$value)) };

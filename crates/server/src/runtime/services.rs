@@ -16,27 +16,11 @@ use eunoe_node::node::Node;
 use eunoe_node::readiness;
 use eunoe_node::residency::egress;
 use eunoe_node::services::Services;
-use eunoe_proto::accountability::breach_service_server::BreachServiceServer;
-use eunoe_proto::accountability::document_service_server::DocumentServiceServer;
-use eunoe_proto::accountability::ledger_service_server::LedgerServiceServer;
-use eunoe_proto::accountability::recipient_service_server::RecipientServiceServer;
-use eunoe_proto::accountability::report_service_server::ReportServiceServer;
-use eunoe_proto::audit::audit_service_server::AuditServiceServer;
-use eunoe_proto::chat::chat_service_server::ChatServiceServer;
-use eunoe_proto::cluster::cluster_service_server::ClusterServiceServer;
-use eunoe_proto::desk::desk_service_server::DeskServiceServer;
-use eunoe_proto::erasure::erasure_service_server::ErasureServiceServer;
-use eunoe_proto::policy::policy_service_server::PolicyServiceServer;
-use eunoe_proto::rights::case_service_server::CaseServiceServer;
-use eunoe_proto::rights::consent_service_server::ConsentServiceServer;
-use eunoe_proto::rights::hold_service_server::HoldServiceServer;
-use eunoe_proto::rights::move_service_server::MoveServiceServer;
-use eunoe_proto::rights::subject_service_server::SubjectServiceServer;
+use eunoe_proto::cluster::cluster_service_server::SERVICE_NAME as CLUSTER;
 use eunoe_store::LogEngine;
 use futures::future::{BoxFuture, FutureExt};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
-use tonic::server::NamedService as _;
 use tonic::service::Routes;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
@@ -44,10 +28,10 @@ use tonic_health::server::HealthReporter;
 use super::ledger_run;
 use super::network::NetworkStack;
 use crate::audit_trail::Trail;
-use crate::grpc::{self, Accountability, Audits, Chat, Cluster, Desk, Erasures, Gate, Policies, Rights};
+use crate::grpc::{self, Accountability, Api, Audits, Chat, Cluster, Desk, Erasures, Gate, Policies, Rights};
 use crate::peer::PeerServer;
 use crate::revocation::RevokedCallers;
-use crate::serve::{GRACE, REQUEST_BYTES_MAX, client_server, peer_server, serve};
+use crate::serve::{GRACE, client_server, peer_server, serve};
 use crate::telemetry::load;
 use crate::tls::{Acceptor, ClientConnection, HandshakeLimits};
 use crate::transparency::audit::Audit;
@@ -208,28 +192,6 @@ pub(super) async fn clients(
     tokio::try_join!(service, content).map(drop)
 }
 
-/// Adds the services for consent and the rights of data subjects.
-fn with_rights(routes: Routes, rights: Rights) -> Routes {
-    routes
-        .add_service(ConsentServiceServer::new(rights.clone()).max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(SubjectServiceServer::new(rights.clone()).max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(CaseServiceServer::new(rights.clone()).max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(MoveServiceServer::new(rights.clone()).max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(HoldServiceServer::new(rights).max_decoding_message_size(REQUEST_BYTES_MAX))
-}
-
-/// Adds the services for the controller's own duties.
-fn with_accountability(routes: Routes, service: Accountability) -> Routes {
-    routes
-        .add_service(
-            RecipientServiceServer::new(service.clone()).max_decoding_message_size(REQUEST_BYTES_MAX),
-        )
-        .add_service(LedgerServiceServer::new(service.clone()).max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(BreachServiceServer::new(service.clone()).max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(DocumentServiceServer::new(service.clone()).max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(ReportServiceServer::new(service).max_decoding_message_size(REQUEST_BYTES_MAX))
-}
-
 fn gate(core: &Node, network: &NetworkStack, people: Arc<PolicyGate>) -> Gate {
     let shared = &core.shared;
     let revocations = shared.directory.revocations().clone();
@@ -271,26 +233,7 @@ struct Stores<'a> {
 fn client_routes(core: &Node, node: &Services, stores: Stores<'_>) -> Result<Routes, NodeError> {
     let shared = &core.shared;
     let audit: Arc<dyn Audit> = Arc::<TransparencyLog>::clone(stores.transparency_log);
-    let rights = Rights::new(node, shared.faults.clone());
-    let erasures = Erasures::new(node, Arc::clone(&audit), shared.faults.clone());
-    let erasures = ErasureServiceServer::new(erasures).max_decoding_message_size(REQUEST_BYTES_MAX);
-    let policies = PolicyServiceServer::new(Policies::new(node, shared.faults.clone()))
-        .max_decoding_message_size(REQUEST_BYTES_MAX);
-    let accountability = Accountability::new(
-        Arc::clone(&node.accountability),
-        Arc::clone(&audit),
-        shared.faults.clone(),
-    );
-    let desk = DeskServiceServer::new(Desk::new(
-        Arc::clone(&node.desk),
-        Arc::clone(&node.watches),
-        Arc::clone(&node.chat),
-        shared.faults.clone(),
-    ))
-    .max_decoding_message_size(REQUEST_BYTES_MAX);
-    let chat = ChatServiceServer::new(Chat::new(Arc::clone(&node.chat), shared.faults.clone()))
-        .max_decoding_message_size(REQUEST_BYTES_MAX)
-        .max_encoding_message_size(2 * REQUEST_BYTES_MAX);
+    let faults = &shared.faults;
     let cluster = Cluster::new(super::cluster_context(
         core,
         &node.gate,
@@ -298,30 +241,36 @@ fn client_routes(core: &Node, node: &Services, stores: Stores<'_>) -> Result<Rou
         stores.backups,
     )?);
     shared.spawn(cluster.clone().record_history());
-    let cluster = ClusterServiceServer::new(cluster).max_decoding_message_size(REQUEST_BYTES_MAX);
-    let audit = AuditServiceServer::new(Audits::new(
-        audit,
-        Arc::clone(stores.trail),
-        shared.faults.clone(),
-    ))
-    .max_decoding_message_size(REQUEST_BYTES_MAX);
+    let api = Api {
+        accountability: Accountability::new(
+            Arc::clone(&node.accountability),
+            Arc::clone(&audit),
+            faults.clone(),
+        ),
+        audits: Audits::new(Arc::clone(&audit), Arc::clone(stores.trail), faults.clone()),
+        chat: Chat::new(Arc::clone(&node.chat), faults.clone()),
+        cluster,
+        desk: Desk::new(
+            Arc::clone(&node.desk),
+            Arc::clone(&node.watches),
+            Arc::clone(&node.chat),
+            faults.clone(),
+        ),
+        erasures: Erasures::new(node, audit, faults.clone()),
+        policies: Policies::new(node, faults.clone()),
+        rights: Rights::new(node, faults.clone()),
+    };
     let reflection_v1 = grpc::reflection().build_v1().map_err(|_| NodeError::Panicked)?;
     let reflection_v1alpha = grpc::reflection()
         .build_v1alpha()
         .map_err(|_| NodeError::Panicked)?;
     let (reporter, health) = tonic_health::server::health_reporter();
     shared.spawn(report_health(Arc::clone(shared), reporter));
-
-    let services = with_accountability(with_rights(Routes::new(health), rights), accountability)
+    Ok(api
+        .routes()
+        .add_service(health)
         .add_service(reflection_v1)
-        .add_service(reflection_v1alpha)
-        .add_service(chat)
-        .add_service(desk)
-        .add_service(erasures)
-        .add_service(audit)
-        .add_service(policies)
-        .add_service(cluster);
-    Ok(services)
+        .add_service(reflection_v1alpha))
 }
 
 /// Opens the client listener.
@@ -361,26 +310,12 @@ async fn client_service(
 /// Reports each service's health for as long as the node runs. Draining is reported before calls are
 /// rejected, so that clients can move to another node in time.
 async fn report_health(shared: Arc<NodeContext>, reporter: HealthReporter) -> Result<(), NodeError> {
-    const CONTENT: [&str; 16] = [
-        // The node as a whole.
-        "",
-        ChatServiceServer::<Chat>::NAME,
-        DeskServiceServer::<Desk>::NAME,
-        ErasureServiceServer::<Erasures>::NAME,
-        AuditServiceServer::<Audits>::NAME,
-        PolicyServiceServer::<Policies>::NAME,
-        ConsentServiceServer::<Rights>::NAME,
-        SubjectServiceServer::<Rights>::NAME,
-        CaseServiceServer::<Rights>::NAME,
-        HoldServiceServer::<Rights>::NAME,
-        MoveServiceServer::<Rights>::NAME,
-        RecipientServiceServer::<Accountability>::NAME,
-        LedgerServiceServer::<Accountability>::NAME,
-        BreachServiceServer::<Accountability>::NAME,
-        DocumentServiceServer::<Accountability>::NAME,
-        ReportServiceServer::<Accountability>::NAME,
-    ];
-    reporter.set_serving::<ClusterServiceServer<Cluster>>().await;
+    reporter.set_service_status(CLUSTER, ServingStatus::Serving).await;
+    // The empty name is the node as a whole.
+    let content = grpc::services()
+        .filter(|name| name.starts_with("eunoe.") && *name != CLUSTER)
+        .chain([""]);
+    let content = Vec::from_iter(content);
     let mut health = shared.health.watch();
     loop {
         let status = match *health.borrow_and_update() {
@@ -389,7 +324,7 @@ async fn report_health(shared: Arc<NodeContext>, reporter: HealthReporter) -> Re
                 ServingStatus::NotServing
             }
         };
-        for service in CONTENT {
+        for service in &content {
             reporter.set_service_status(service, status).await;
         }
         if health.changed().await.is_err() {

@@ -14,7 +14,7 @@ mod replicas;
 mod residency;
 mod revocation;
 mod rotation;
-mod service;
+pub(super) mod service;
 mod survival;
 mod tls_key;
 

@@ -1,9 +1,8 @@
-//! The tonic service implementation, which forwards authenticated calls to [`Cluster`].
+//! `eunoe.cluster.v1.ClusterService`, which forwards authenticated calls to [`Cluster`].
 
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control::Command;
 use eunoe_proto::cluster as proto;
-use eunoe_proto::cluster::cluster_service_server::ClusterService;
 
 use super::Cluster;
 use crate::grpc::service::service;
@@ -37,15 +36,14 @@ impl Cluster {
 }
 
 service! {
-    ClusterService, for Cluster {
-        create_backup(CreateBackupRequest) -> [CreateBackupResponse] as CreateBackupStream = backup();
+    CLUSTER: cluster_service_server for Cluster {
+        create_backup(CreateBackupRequest) -> [CreateBackupResponse] = backup();
         check_cluster(CheckClusterRequest) -> CheckClusterResponse = check();
         check_stop(CheckStopRequest) -> CheckStopResponse = may_stop(body);
         get_load_history(GetLoadHistoryRequest) -> GetLoadHistoryResponse = load_history();
         list_backups(ListBackupsRequest) -> ListBackupsResponse = backups();
-        drill_restore(DrillRestoreRequest) -> [DrillRestoreResponse] as DrillRestoreStream = drill_restore();
-        prune_backups(PruneBackupsRequest) -> [PruneBackupsResponse] as PruneBackupsStream
-            = prune_backups(body);
+        drill_restore(DrillRestoreRequest) -> [DrillRestoreResponse] = drill_restore();
+        prune_backups(PruneBackupsRequest) -> [PruneBackupsResponse] = prune_backups(body);
         disable_backups(DisableBackupsRequest) -> DisableBackupsResponse = turn_backups_off();
         get_status(GetStatusRequest) -> GetStatusResponse = status();
         list_nodes(ListNodesRequest) -> ListNodesResponse = node_list();
