@@ -18,6 +18,7 @@ use eunoe_keyring::{Keyring, KeyringLimits};
 use eunoe_raft::{Blocking, GroupHandle, read_rows};
 use eunoe_types::{BootId, GroupId, NodeId};
 use eunoe_vault::ErasableVault;
+use futures::future::BoxFuture;
 use tokio::sync::{Mutex, mpsc};
 
 use crate::config::Config;
@@ -386,9 +387,14 @@ impl NodeContext {
 
     /// Spawns a task whose failure shuts the node down.
     pub fn spawn(&self, task: impl Future<Output = Result<(), NodeError>> + Send + 'static) {
+        // With a box, Tokio's code for a task is compiled once, and not for each kind of task.
+        self.spawn_boxed(Box::pin(read_rows::as_job(task)));
+    }
+
+    fn spawn_boxed(&self, task: BoxFuture<'static, Result<(), NodeError>>) {
         let failed = self.failures.0.clone();
         tokio::spawn(async move {
-            if let Err(error) = read_rows::as_job(task).await {
+            if let Err(error) = task.await {
                 // Only the first failure is retained.
                 let _first_or_not = failed.try_send(error);
             }

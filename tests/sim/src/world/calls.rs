@@ -38,16 +38,24 @@ type ReplySender<T> = oneshot::Sender<Result<T, TransportError>>;
 
 /// Calls the process at the end of the route and runs `serve` there. Fails with `Unreachable` if there is no process,
 /// and with `Broken` if it exits during the call.
-pub(super) async fn call<T, S>(
+pub(super) fn call<T: Send + 'static>(
     net: &Net,
     route: Route,
     timeout: Duration,
-    serve: S,
-) -> Result<T, TransportError>
-where
-    T: Send + 'static,
-    S: FnOnce(&Process) -> BoxFuture<'static, T> + Send + 'static,
-{
+    serve: impl FnOnce(&Process) -> BoxFuture<'static, T> + Send + 'static,
+) -> impl Future<Output = Result<T, TransportError>> {
+    // With a box, the rest is compiled once for each result, and not for each caller.
+    call_boxed(net, route, timeout, Box::new(serve))
+}
+
+type Serve<T> = Box<dyn FnOnce(&Process) -> BoxFuture<'static, T> + Send>;
+
+async fn call_boxed<T: Send + 'static>(
+    net: &Net,
+    route: Route,
+    timeout: Duration,
+    serve: Serve<T>,
+) -> Result<T, TransportError> {
     match tokio::time::timeout(timeout, call_untimed(net, route, serve)).await {
         Ok(result) => result,
         Err(_) => Err(TransportError::Timeout),
@@ -55,11 +63,11 @@ where
 }
 
 /// Like [`call`], but without a timeout. If a packet is lost, it waits until the caller gives up.
-async fn call_untimed<T, S>(net: &Net, route: Route, serve: S) -> Result<T, TransportError>
-where
-    T: Send + 'static,
-    S: FnOnce(&Process) -> BoxFuture<'static, T> + Send + 'static,
-{
+async fn call_untimed<T: Send + 'static>(
+    net: &Net,
+    route: Route,
+    serve: Serve<T>,
+) -> Result<T, TransportError> {
     match net.blocked_call(route.from, route.to) {
         Some(Blocked::Refused) => {
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -75,12 +83,12 @@ where
             let serving = serve(process);
             let answer = Arc::new(Mutex::new(Some(answer)));
             process.keep(Arc::clone(&answer) as _);
-            process.runtime.spawn(async move {
+            process.runtime.spawn(boxed(async move {
                 let result = serving.await;
                 if let Some(answer) = answer.lock().unwrap_or_else(PoisonError::into_inner).take() {
                     reply(&back, route.reversed(), answer, Ok(result));
                 }
-            });
+            }));
         }
         None => reply(&back, route.reversed(), answer, Err(TransportError::Unreachable)),
     });
@@ -247,7 +255,7 @@ where
     let (sends, sent) = inlet();
     let sent = receiving(sent);
     let _pump = pump(net, route, items, Some(Arc::new(Semaphore::new(WINDOW))), sends);
-    call_untimed(net, route, move |process| serve(process, sent)).await
+    call_untimed(net, route, Box::new(move |process| serve(process, sent))).await
 }
 
 /// A boxed future that is immediately ready.
