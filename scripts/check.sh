@@ -28,13 +28,13 @@ export NEXTEST_STATUS_LEVEL=slow NEXTEST_NO_TESTS=pass
 if [ "${#packages[@]}" -gt 0 ]; then
     echo "testing ${packages[*]}"
     scripts/test.sh "${packages[@]/#/--package=}" \
-        --filterset "($(scripts/test/tier.sh fast)) & not (package(eunoe-tests) & kind(test))"
+        --filterset "($(scripts/test/tier.sh fast)) & not ((package(eunoe-tests) | package(eunoe-scripted)) & kind(test))"
 fi
 scripts/test.sh --package eunoe-tests --test repository
 capabilities="$(xargs -d '\n' scripts/test/capabilities.sh <<<"$changed" | paste -sd '|')"
 if [ -n "$capabilities" ]; then
     echo "running the scripted tests of $capabilities"
-    scripts/test.sh --package eunoe-tests --test scripted --filterset "test(/^($capabilities)::/)"
+    scripts/test.sh --package eunoe-scripted --test scripted --filterset "test(/^($capabilities)::/)"
 fi
 
 # Two pages come from the programs, which are slow to build. They are checked if their inputs have changed.

@@ -11,7 +11,7 @@ log="$(mktemp)"
 trap 'git checkout --quiet -- "$rights" "$core" "$protocol"; rm "$log"' EXIT
 
 run_test() {
-    scripts/test.sh --package eunoe-tests --test scripted a_deferred_erasure_is_listed_with_its_holds >"$log" 2>&1 ||
+    scripts/test.sh --test scripted a_deferred_erasure_is_listed_with_its_holds >"$log" 2>&1 ||
         { cat "$log" >&2; exit 1; }
 }
 

@@ -226,6 +226,7 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     // Nothing depends on these, so they may use everything that they test and measure.
     ("eunoe-tests", EVERY_LIBRARY),
     ("eunoe-benches", EVERY_LIBRARY),
+    (SCRIPTED, &[]),
     (
         FUZZ,
         &[
@@ -248,6 +249,9 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
 
 /// The empty package that names the others only to enable their features.
 pub const FEATURES: &str = "eunoe-features";
+
+/// The scripted tests, which embed the CLI and share helpers with the black-box tests.
+const SCRIPTED: &str = "eunoe-scripted";
 
 /// The fuzzers, which may also depend on the CLI crate.
 const FUZZ: &str = "eunoe-fuzz";
@@ -493,8 +497,8 @@ fn violation(from: &Package, to: &Dependency) -> Option<String> {
 
 fn member_violation(from: &str, to: &Dependency) -> Option<String> {
     let name = to.name.as_str();
-    let embeds_cli = name == "eunoe-cli" && [FUZZ, "eunoe-tests"].contains(&from);
-    if TOP.contains(&name) && !embeds_cli && from != FEATURES {
+    let embeds_cli = name == "eunoe-cli" && from == FUZZ;
+    if TOP.contains(&name) && !embeds_cli && ![FEATURES, SCRIPTED].contains(&from) {
         return Some(format!("{from} depends on {name}, which nothing may"));
     }
     // A test may use any library crate, such as an in-memory engine or a client to call a server.

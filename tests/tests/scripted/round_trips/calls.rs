@@ -43,10 +43,7 @@ pub(super) fn all() -> Vec<Call> {
     struct File {
         call: Vec<Call>,
     }
-    let file = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/tests/scripted/round_trips/calls.toml"
-    );
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/round_trips/calls.toml");
     toml::from_str::<File>(&fs::read_to_string(file).unwrap())
         .unwrap()
         .call
