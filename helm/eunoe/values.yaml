@@ -7,10 +7,8 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Turns on all recommended protections: a tenant needs a policy, mass erasures are braked, and each data group gets
-# three replicas, which cannot be undone. The jobs promote only as many voters as there are replicas, so a further node
-# is a spare. Needs three nodes, retained volumes (see `storage`), and `interval_s` in the `[backup]` table of `config`.
-# A change restarts the nodes.
+# Gives each data group three replicas, which cannot be undone. The jobs promote only as many voters as there are
+# replicas, so a further node is a spare. Needs three nodes. A change restarts the nodes.
 recommended: false
 
 # The permanent identity of the data: 32 hexadecimal digits. If it is empty, the first install chooses one.
@@ -102,14 +100,15 @@ automation:
   # Raise it to give the Secret RELEASE-operator a new key.
   operatorKeyGeneration: 0
 
-# A CronJob that writes self-contained backups to the destination in the `[backup]` table of `config`. For continuous
-# backups, which are recommended, set `interval_s = 60` in that table.
+# `config` must have a `[backup]` table. The nodes then back up every minute, or as its `interval_s` says.
 backup:
-  # A cron schedule, such as "0 3 * * *".
+  # true runs the cluster without that table, and so without any backup.
+  none: false
+  # A cron schedule, such as "0 3 * * *", for a CronJob that also writes self-contained backups to that destination.
   schedule: ""
-  # The number of data backup sets to keep.
+  # The number of those backups to keep.
   keep: 14
-  # Verifies each backup before older ones are deleted. A node then needs twice its size in free space.
+  # Verifies each of them before older ones are deleted. A node then needs twice its size in free space.
   drill: false
 
 # `from` or `vaultCopies` restores a backup of the realm into `nodes`, which must have new ids. After the loss of the
@@ -177,12 +176,11 @@ storage:
   className: null
   # An upgrade can raise it, if the storage class allows expansion.
   size: 100Gi
-  # Checks whether the volumes outlive their claims, for the install notes and `eunoe doctor`. Helm then needs
-  # permission to get PersistentVolumes, and to get and list StorageClasses. A new result restarts the nodes.
-  # `recommended` turns it on unless `retained` is set.
-  checkRetention: false
-  # Your own answer, true or false, if the check is off or finds none, as under Argo CD. It changes no volume.
+  # The chart refuses volumes that do not outlive their claims. false accepts that deleting the namespace can destroy
+  # all data. true is your own answer, and counts only where the check finds none, as under Argo CD.
   retained: null
+  # false if Helm may not get PersistentVolumes, or get and list StorageClasses. Then set `retained`.
+  checkRetention: true
 
 resources:
   requests:

@@ -6,6 +6,7 @@ import os
 import shutil
 import subprocess
 import tempfile
+import tomllib
 import unittest
 from collections.abc import Iterator
 from pathlib import Path
@@ -24,6 +25,8 @@ LOOKUP = """{{- define "eunoe.lookup" -}}
 
 # Values with which the chart issues the certificates.
 ISSUED: Object = {"realm": "", "nodes": [{"id": 1, "site": "de/fra/fra1"}, {"id": 2, "site": "nl/ams/ams1"}]}
+# What the chart requires where it cannot read the cluster. A test's own values replace each of these whole.
+REQUIRED_VALUES: Object = {"config": "[backup]\n", "storage": {"retained": True}}
 BACKUP: Object = {"backup": {"schedule": "0 3 * * *", "drill": True}, "config": "[backup]\n"}
 
 
@@ -52,7 +55,7 @@ def amended(values: Object, **changes: Any) -> Object:
 def helm(*arguments: str, values: Object) -> str:
     result = subprocess.run(
         [str(ROOT / "scripts/tools/helm.sh"), *arguments, "--values", "-"],
-        input=json.dumps({"realm": "a" * 32, "nodes": nodes(1, 2, 3), **values}),
+        input=json.dumps({"realm": "a" * 32, "nodes": nodes(1, 2, 3), **REQUIRED_VALUES, **values}),
         env={**os.environ, "KUBECONFIG": os.devnull},
         capture_output=True,
         text=True,
@@ -98,6 +101,10 @@ def terms(spec: Object) -> list[Object]:
 
 def jobs_input(objects: Object) -> Any:
     return json.loads(pod(objects, "Job/chats-finish")["containers"][0]["env"][0]["value"])
+
+
+def configs(objects: Object, name: str = "ConfigMap/chats") -> list[Object]:
+    return [tomllib.loads(text) for file, text in objects[name]["data"].items() if file.endswith(".toml")]
 
 
 def release(region: str = "europe-west3", **values: Any) -> Object:

@@ -13,7 +13,6 @@ from rendering import (
     ChartTest,
     Object,
     amended,
-    bound,
     classes,
     helm,
     install_notes,
@@ -28,8 +27,8 @@ from rendering import (
 
 DUTCH = ["europe-west4", "nl-ams", "westeurope"]
 CONSOLE: Object = {"enabled": True, "tenant": "acme"}
-RETENTION = "EUNOE_VOLUME_RETENTION"
 VELERO = "backup.velero.io/backup-volumes-excludes"
+LARGER: Object = {"size": "1Ti", "retained": True}
 COPIES = "[backup]\nvault_copies = true\n"
 RETAINED: Object = ISSUED | {"realm": "a" * 32, "restore": {"retainedVolumes": True}}
 FROM_BUCKET: Object = ISSUED | {
@@ -68,7 +67,7 @@ class Chart(ChartTest):
         absent |= dict.fromkeys(["replicas", "leaderSite", "console", "identity", "extraEnv", "podAnnotations"])
         absent["recommended"] = None
         absent["storage"] = dict.fromkeys(["checkRetention", "retained"])
-        objects = render(release(), **absent)
+        objects = render(release() | classes(storage_class("Retain")), **absent)
         self.assertEqual(pod(objects), pod(render()))
         self.assertIn("Job/chats-1-check", objects)
 
@@ -165,7 +164,7 @@ class Chart(ChartTest):
 
     def test_the_check_sees_what_the_node_will_see(self) -> None:
         objects = render(
-            config="[limits]\nclient_connections = 100\n",
+            config="[backup]\n[limits]\nclient_connections = 100\n",
             extraEnv=[{"name": "A", "value": "b"}],
             extraVolumes=[{"name": "keys", "secret": {"secretName": "keys"}}],
             extraVolumeMounts=[{"name": "keys", "mountPath": "/keys"}],
@@ -213,7 +212,7 @@ class Chart(ChartTest):
 
     def test_the_jobs_get_the_values(self) -> None:
         issuer = {"kind": "Issuer", "name": "own"}
-        objects = render(**ISSUED, certManager={"issuerRef": issuer}, lostNodes=[7], storage={"size": "1Ti"})
+        objects = render(**ISSUED, certManager={"issuerRef": issuer}, lostNodes=[7], storage=LARGER)
         given = jobs_input(objects)
         expected = {"nodes": ISSUED["nodes"], "issuerRef": issuer, "lostNodes": [7], "storageSize": "1Ti"}
         self.assertEqual(given, given | expected | {"operatorSecret": "chats-operator"})
@@ -299,8 +298,8 @@ class Chart(ChartTest):
         def template(**values: Any) -> Any:
             return render(**values)["StatefulSet/chats-1"]["spec"]["template"]
 
-        self.assertEqual(template(), template(nodes=nodes(1, 2, 3, 4, 5), storage={"size": "1Ti"}))
-        self.assertNotEqual(template(), template(config="[limits]\n"))
+        self.assertEqual(template(), template(nodes=nodes(1, 2, 3, 4, 5), storage=LARGER))
+        self.assertNotEqual(template(), template(config="[backup]\n[limits]\n"))
 
     def test_only_the_init_container_can_read_the_machine(self) -> None:
         def mounts(container: Object) -> list[str]:
@@ -329,76 +328,12 @@ class Chart(ChartTest):
         self.refuses("keyGeneration needs", nodes=nodes(1, keyGeneration=1))
         self.refuses("needs your own certificates", **ISSUED, automation={"enabled": False})
         self.refuses("automation.operatorSecret", **BACKUP)
-        self.refuses(r"need a \[backup\] table", **ISSUED, backup=BACKUP["backup"])
+        self.refuses(r"need a \[backup\] table", **ISSUED, backup=BACKUP["backup"], config="")
         self.refuses("Never reuse an id", **ISSUED, lostNodes=[1])
         render(**BACKUP, automation={"operatorSecret": "own"})
 
 
-def retention(live: Object | None = None, **storage: Any) -> Any:
-    (variable,) = pod(render(live, storage={"checkRetention": True} | storage))["containers"][0]["env"]
-    return variable["value"]
-
-
-class Retention(ChartTest):
-    def test_a_new_volume_has_the_policy_of_its_class(self) -> None:
-        self.assertEqual(retention(classes({"metadata": {}}, storage_class("Retain"))), "retained")
-        self.assertEqual(retention(classes(storage_class(None), storage_class("Retain", False, 2027))), "deleted")
-        self.assertEqual(retention(classes(storage_class("Retain", False))), "unchecked")
-        defaults = [storage_class("Delete", year=2025), storage_class("Retain"), storage_class("Delete", year=2024)]
-        self.assertEqual(retention(classes(*defaults)), "retained")
-        named = classes(storage_class("Delete")) | {"StorageClass/kept": storage_class("Retain", False)}
-        self.assertEqual(retention(named, className="kept"), "retained")
-        self.assertEqual(retention(named, className="absent"), "unchecked")
-        pending = {f"PersistentVolumeClaim/data-chats-{n}-0": {"spec": {"storageClassName": "kept"}} for n in (1, 2, 3)}
-        self.assertEqual(retention(named | pending), "retained")
-
-    def test_a_bound_volume_has_its_own_policy(self) -> None:
-        deleting = classes(storage_class("Delete"))
-        self.assertEqual(retention(deleting | bound("Retain", "Retain", "Retain")), "retained")
-        self.assertEqual(retention(deleting | bound("Retain", "Retain")), "deleted")
-        self.assertEqual(retention(classes(storage_class("Retain")) | bound("Retain", "Recycle")), "deleted")
-        self.assertEqual(retention(bound("Retain", "Retain")), "unchecked")
-
-    def test_a_declaration_counts_only_if_the_check_has_no_answer(self) -> None:
-        self.assertEqual(retention(retained=True), "retained")
-        self.assertEqual(retention(retained=False), "deleted")
-        self.assertEqual(retention(bound("Delete"), retained=True), "deleted")
-        self.assertEqual(retention(classes(storage_class("Retain")), retained=False), "retained")
-        self.assertEqual(retention(bound("Delete"), retained=True, checkRetention=False), "retained")
-        self.refuses("retained", storage={"retained": "yes"})
-
-    def test_by_default_nothing_is_looked_up(self) -> None:
-        own = {"name": "A", "value": "b"}
-        variables = pod(render(bound("Delete"), extraEnv=[own]))["containers"][0]["env"]
-        self.assertEqual(variables, [own, {"name": RETENTION, "value": "unchecked"}])
-        self.refuses("Use storage.retained", extraEnv=[{"name": RETENTION, "value": "retained"}])
-
-    def test_the_notes_say_which_losses_are_final(self) -> None:
-        cases = [
-            (True, "", "Deleting the namespace is not final, because the volumes are retained."),
-            (False, "", "WARNING: deleting the namespace is final"),
-            (None, "", "WARNING: deleting the namespace may be final"),
-            (True, COPIES, "Deleting the namespace is not final, because the volumes are retained."),
-            (False, COPIES, "is not final if the bucket and the key server are outside it."),
-            (None, COPIES, "WARNING: the volumes' retention is unchecked"),
-        ]
-        for retained, config, sentence in cases:
-            notes = install_notes(storage={"retained": retained}, config=config)
-            self.assertIn(sentence, notes)
-            self.assertIn(f"Losing the volumes of most nodes is {'not ' if config else ''}final", notes)
-        checked = install_notes(bound("Delete"), storage={"checkRetention": True})
-        self.assertIn("WARNING: deleting the namespace is final", checked)
-
-    def test_only_the_setting_itself_promises_copies_of_the_vaults(self) -> None:
-        cases = {
-            '[limits]\r\n [ backup ] # s3\r\nsite = "a"\r\n\r\n vault_copies=true # on\r\n[backup.s3]': True,
-            "[backup]\n# vault_copies = true\n": False,
-            "[backup]\nvault_copies = false\n": False,
-            "[backup]\n[backup.s3]\nvault_copies = true\n": False,
-        }
-        for config, copies in cases.items():
-            self.assertEqual("most nodes is not final" in install_notes(config=config), copies, config)
-
+class Velero(ChartTest):
     def test_velero_skips_the_data(self) -> None:
         def annotations(objects: Object, name: str = "StatefulSet/chats-1") -> Any:
             return objects[name]["spec"]["template"]["metadata"]["annotations"]

@@ -1,3 +1,23 @@
+{{/* The pattern of a table's header. Argument: its name. */}}
+{{- define "eunoe.tableHeader" -}}
+{{ printf `(?m)^\s*\[\s*["']?%s["']?\s*\]` . }}
+{{- end }}
+
+{{/*
+"true" if `config` sets a key. An older Helm has no parser for TOML. Arguments: (list $ table key pattern), where the
+pattern must match the start of the value.
+*/}}
+{{- define "eunoe.configHas" -}}
+{{- $header := include "eunoe.tableHeader" (index . 1) }}
+{{- $setting := printf `^\s*["']?%s["']?\s*=\s*%s` (index . 2) (index . 3) }}
+{{- $inTable := false }}
+{{- range splitList "\n" ((index . 0).Values.config | default "") }}
+  {{- if regexMatch `^\s*\[` . }}
+    {{- $inTable = regexMatch $header . }}
+  {{- else if and $inTable (regexMatch $setting .) }}true{{ end }}
+{{- end }}
+{{- end }}
+
 {{/*
 Each node's eunoed.toml. Bootstrap nodes list only each other, so they do not wait for nodes that join later. The
 nodes of a restore list only themselves. `eunoe kubernetes configure` adds a realm and keys that are not given.
@@ -31,6 +51,9 @@ nodes of a restore list only themselves. `eunoe kubernetes configure` adds a rea
     {{- end }}
     {{- if $.Values.recommended }}
     recommended = true
+    {{- end }}
+    {{- if ($.Values.backup).none }}
+    no_backup = true
     {{- end }}
 
     [listen]

@@ -17,57 +17,47 @@
 {{- end }}
 
 {{/*
-As JSON, the reclaim `policy` that a node's volume has or will get, or "" if it is unknown, and the name of the `volume`
-if it exists. Arguments: (list $ node).
+The nodes' volumes as a JSON list. Each has the node's `id`, its `claim`, and the reclaim `policy` that it has or will
+get, or "" if that is unknown. One that exists also has its `name`.
 */}}
-{{- define "eunoe.reclaim" -}}
-{{- $root := index . 0 }}
-{{- $name := printf "data-%s-0" (include "eunoe.node" .) }}
-{{- $claim := include "eunoe.lookup" (list "PersistentVolumeClaim" $root.Release.Namespace $name) | fromJson }}
-{{- $volumeName := dig "spec" "volumeName" "" $claim }}
-{{- $volume := dict }}
-{{- with $volumeName }}
-  {{- $volume = include "eunoe.lookup" (list "PersistentVolume" "" .) | fromJson }}
+{{- define "eunoe.dataVolumes" -}}
+{{- $volumes := list }}
+{{- range .Values.nodes }}
+  {{- $found := dict "id" (toString .id) "claim" (printf "data-%s-0" (include "eunoe.node" (list $ .))) "policy" "" }}
+  {{- if dig "checkRetention" true $.Values.storage }}
+    {{- $claim := include "eunoe.lookup" (list "PersistentVolumeClaim" $.Release.Namespace $found.claim) | fromJson }}
+    {{- $name := dig "spec" "volumeName" "" $claim }}
+    {{- $volume := dict }}
+    {{- with $name }}{{ $volume = include "eunoe.lookup" (list "PersistentVolume" "" .) | fromJson }}{{ end }}
+    {{- if $volume }}
+      {{- $_ := set $found "name" $name }}
+      {{- $_ := set $found "policy" ($volume.spec.persistentVolumeReclaimPolicy | default "") }}
+    {{- else }}
+      {{- $class := dig "spec" "storageClassName" "" $claim | default $.Values.storage.className | default "" }}
+      {{- $_ := set $found "policy" (include "eunoe.classPolicy" $class) }}
+    {{- end }}
+  {{- end }}
+  {{- $volumes = append $volumes $found }}
 {{- end }}
-{{- if $volume }}
-  {{- dict "policy" ($volume.spec.persistentVolumeReclaimPolicy | default "") "volume" $volumeName | toJson }}
-{{- else }}
-  {{- $class := dig "spec" "storageClassName" "" $claim | default $root.Values.storage.className | default "" }}
-  {{- dict "policy" (include "eunoe.classPolicy" $class) | toJson }}
-{{- end }}
+{{- toJson $volumes }}
 {{- end }}
 
-{{/* "true" if the reclaim policies are read. `recommended` needs an answer, so it asks unless the user gave one. */}}
-{{- define "eunoe.checksRetention" -}}
-{{ if or .Values.storage.checkRetention (and .Values.recommended (not (kindIs "bool" .Values.storage.retained))) }}true{{ end }}
-{{- end }}
-
-{{/* `retained` if all nodes' volumes outlive their claims, `deleted` if one does not, and otherwise `unchecked`. */}}
+{{/* `retained` if all nodes' volumes outlive their claims, `deleted` if one does not, and nothing if that is unknown. */}}
 {{- define "eunoe.retention" -}}
 {{- $policies := list }}
-{{- if include "eunoe.checksRetention" . }}
-  {{- range .Values.nodes }}{{ $policies = append $policies (include "eunoe.reclaim" (list $ .) | fromJson).policy }}{{ end }}
-{{- end }}
+{{- range include "eunoe.dataVolumes" . | fromJsonArray }}{{ $policies = append $policies .policy }}{{ end }}
 {{- if without $policies "Retain" "" }}deleted
-{{- else if and $policies (not (has "" $policies)) }}retained
+{{- else if not (has "" $policies) }}retained
 {{- else if kindIs "bool" .Values.storage.retained }}{{ ternary "retained" "deleted" .Values.storage.retained }}
-{{- else }}unchecked{{ end }}
-{{- end }}
-
-{{/*
-"true" if `config` sets a key in `[backup]`. An older Helm has no parser for TOML. Arguments: (list $ key pattern), where
-the pattern must match the start of the value.
-*/}}
-{{- define "eunoe.backupHas" -}}
-{{- $setting := printf `^\s*["']?%s["']?\s*=\s*%s` (index . 1) (index . 2) }}
-{{- $inBackup := false }}
-{{- range splitList "\n" ((index . 0).Values.config | default "") }}
-  {{- if regexMatch `^\s*\[` . }}
-    {{- $inBackup = regexMatch `^\s*\[\s*["']?backup["']?\s*\]` . }}
-  {{- else if and $inBackup (regexMatch $setting .) }}true{{ end }}
 {{- end }}
 {{- end }}
 
 {{- define "eunoe.copiesVaults" -}}
-{{ include "eunoe.backupHas" (list . "vault_copies" `true\b`) }}
+{{ include "eunoe.configHas" (list . "backup" "vault_copies" `true\b`) }}
+{{- end }}
+
+{{/* "true" if the nodes or the CronJob back the messages up. */}}
+{{- define "eunoe.savesMessages" -}}
+{{- $hasNoInterval := include "eunoe.configHas" (list . "backup" "interval_s" `0\s*(#|$)`) }}
+{{- if and (not (.Values.backup).none) (or (not $hasNoInterval) (.Values.backup).schedule) }}true{{ end }}
 {{- end }}

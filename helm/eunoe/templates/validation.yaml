@@ -69,8 +69,18 @@
 {{- if and (or $restores .Values.lostNodes (.Values.replicas).count (.Values.backup).schedule) (not $operator) }}
   {{- fail "restore, lostNodes, replicas and backup.schedule need automation and, with your own certificates, automation.operatorSecret" }}
 {{- end }}
-{{- if and (or $restores (.Values.backup).schedule) (not (regexMatch `(?m)^\s*\[\s*backup\b` (.Values.config | default ""))) }}
+{{- if regexMatch (include "eunoe.tableHeader" "backup") (.Values.config | default "") }}
+  {{- if (.Values.backup).none }}
+    {{- fail "backup.none is set, but config has a [backup] table. Remove one of them" }}
+  {{- end }}
+{{- else if or $restores (.Values.backup).schedule }}
   {{- fail "restore and backup.schedule need a [backup] table in config" }}
+{{- else if not (.Values.backup).none }}
+  {{- fail "the cluster would have no backup. Add a [backup] table with a site and a destination to config (see \"Install\" in docs/operations/kubernetes.md), or set backup.none=true to run without backups" }}
+{{- end }}
+{{- /* A recovery leaves out the nodes whose volumes are gone, and cannot add others yet. */}}
+{{- if and .Values.recommended (lt (len .Values.nodes) 3) (not $restore.retainedVolumes) }}
+  {{- fail (printf "recommended needs at least 3 entries in nodes, so that the cluster survives the loss of one, but there are %d. Add entries with new ids, also in place of lost nodes" (len .Values.nodes)) }}
 {{- end }}
 {{- with .Values.leaderSite }}
   {{- if not $operator }}

@@ -1,0 +1,122 @@
+"""Tests that the Helm chart takes no risk that the values do not ask for."""
+
+from typing import Any
+
+from rendering import (
+    ISSUED,
+    ChartTest,
+    Object,
+    bound,
+    classes,
+    configs,
+    install_notes,
+    nodes,
+    pod,
+    render,
+    storage_class,
+)
+
+RETENTION = "EUNOE_VOLUME_RETENTION"
+COPIES = "[backup]\nvault_copies = true\n"
+RETAINING = classes(storage_class("Retain"))
+DELETING = classes(storage_class("Delete"))
+UNKNOWN = "policy is unknown: .*storage.retained=true"
+
+
+def retention(live: Object | None = None, **storage: Any) -> Any:
+    (variable,) = pod(render(live, storage=storage))["containers"][0]["env"]
+    return variable["value"]
+
+
+class Retention(ChartTest):
+    def test_a_new_volume_has_the_policy_of_its_class(self) -> None:
+        self.assertEqual(retention(classes({"metadata": {}}, storage_class("Retain"))), "retained")
+        deleting = classes(storage_class(None), storage_class("Retain", False, 2027))
+        self.refuses("retained=false.*\n.*nodes: 1, 2, 3. For a first install, set storage.className", deleting, storage={})
+        self.refuses(UNKNOWN, classes(storage_class("Retain", False)), storage={})
+        defaults = [storage_class("Delete", year=2025), storage_class("Retain"), storage_class("Delete", year=2024)]
+        self.assertEqual(retention(classes(*defaults)), "retained")
+        named = DELETING | {"StorageClass/kept": storage_class("Retain", False)}
+        self.assertEqual(retention(named, className="kept"), "retained")
+        self.refuses(UNKNOWN, named, storage={"className": "absent"})
+        pending = {f"PersistentVolumeClaim/data-chats-{n}-0": {"spec": {"storageClassName": "kept"}} for n in (1, 2, 3)}
+        self.assertEqual(retention(named | pending), "retained")
+
+    def test_a_bound_volume_has_its_own_policy(self) -> None:
+        patched = DELETING | bound("Retain", "Retain", "Retain")
+        self.assertEqual(retention(patched), "retained")
+        patch = "kubectl patch persistentvolume v1 v3 --patch .*Retain"
+        self.refuses(patch, RETAINING | bound("Delete", "Retain", "Recycle"), storage={})
+        self.refuses("nodes: 4. .*create its class again.*this once", patched, nodes=nodes(1, 2, 3, 4), storage={})
+        self.refuses("persistentvolume v2 --patch .*\n.*nodes: 3", DELETING | bound("Retain", "Delete"), storage={})
+        self.refuses(UNKNOWN, bound("Retain", "Retain"), storage={})
+
+    def test_true_counts_only_if_the_check_has_no_answer(self) -> None:
+        self.refuses(UNKNOWN, storage={})
+        self.assertEqual(retention(retained=True), "retained")
+        self.refuses("persistentvolume v1 --patch", bound("Delete"), storage={"retained": True})
+        self.refuses("retained", storage={"retained": "yes"})
+        self.refuses("Use storage.retained", extraEnv=[{"name": RETENTION, "value": "retained"}])
+
+    def test_false_accepts_the_risk(self) -> None:
+        for live, found in [(None, "deleted"), (DELETING, "deleted"), (RETAINING, "retained")]:
+            self.assertEqual(retention(live, retained=False), found)
+
+    def test_without_the_check_the_user_must_answer(self) -> None:
+        self.refuses("storage.checkRetention is false.* Set it to true", RETAINING, storage={"checkRetention": False})
+        self.assertEqual(retention(bound("Delete"), retained=True, checkRetention=False), "retained")
+        self.assertEqual(retention(RETAINING, retained=False, checkRetention=False), "deleted")
+
+    def test_only_the_listed_nodes_count(self) -> None:
+        values: Object = {"nodes": [{"id": number, "site": "de/fra/fra1"} for number in (1, 2)], "storage": {}}
+        live = bound("Retain", "Retain", "Delete")
+        render(live, **values, restore={"retainedVolumes": True})
+        render(live, **values, restore={"from": [{"id": 3, "site": "de/muc/muc1"}]})
+        render(live, **values, lostNodes=[3], restore={"vaultCopies": True})
+
+    def test_the_notes_say_which_losses_are_final(self) -> None:
+        cases = [
+            (True, "[backup]", "Deleting the namespace is not final, because the volumes are retained."),
+            (False, "[backup]", "WARNING: deleting the namespace is final"),
+            (True, COPIES, "Deleting the namespace is not final, because the volumes are retained."),
+            (False, COPIES, "is not final if the bucket and the key server are outside it."),
+        ]
+        for retained, config, sentence in cases:
+            notes = install_notes(storage={"retained": retained}, config=config)
+            self.assertIn(sentence, notes)
+            self.assertIn(f"Losing the volumes of most nodes is {'not ' if config == COPIES else ''}final", notes)
+
+    def test_only_the_setting_itself_promises_copies_of_the_vaults(self) -> None:
+        cases = {
+            '[limits]\r\n [ backup ] # s3\r\nsite = "a"\r\n\r\n vault_copies=true # on\r\n[backup.s3]': True,
+            "[backup]\n# vault_copies = true\n": False,
+            "[backup]\nvault_copies = false\n": False,
+            "[backup]\n[backup.s3]\nvault_copies = true\n": False,
+        }
+        for config, copies in cases.items():
+            self.assertEqual("most nodes is not final" in install_notes(config=config), copies, config)
+
+
+class Backups(ChartTest):
+    def test_a_destination_is_required(self) -> None:
+        for config in ["", "# [backup]\n", "[backups]\n", "[backup.s3]\n", "no_backup = true\n"]:
+            self.refuses(r"Add a \[backup\] table .* or set backup.none=true", config=config)
+        self.refuses("no backup", config="", backup=None)
+        render(config='[limits]\r\n [ "backup" ] # s3\r\n[backup.s3]')
+        self.assertEqual([config.get("no_backup") for config in configs(render())], [None] * 3)
+
+    def test_none_reaches_every_node(self) -> None:
+        values: Object = {"config": "[limits]\n", "backup": {"none": True}}
+        objects = render(**values)
+        for name in ("ConfigMap/chats", "ConfigMap/chats-check"):
+            self.assertEqual([config["no_backup"] for config in configs(objects, name)], [True] * 3)
+        self.assertIn("is final, because backup.none is set", install_notes(**values))
+
+    def test_none_excludes_backups(self) -> None:
+        self.refuses("backup.none is set, but config has", backup={"none": True})
+        self.refuses(r"need a \[backup\] table", **ISSUED, config="", backup={"none": True, "schedule": "0 3 * * *"})
+
+    def test_the_notes_promise_no_restore_if_nothing_saves_messages(self) -> None:
+        for interval, schedule, saves in [("0 # off", "", False), ("0\r", "", False), ("0", "@daily", True), ("0x3c", "", True)]:
+            notes = install_notes(**ISSUED, config=f"{COPIES}interval_s = {interval}\n", backup={"schedule": schedule})
+            self.assertEqual(("most nodes is not final" in notes, "no message is backed up" in notes), (saves, not saves))
