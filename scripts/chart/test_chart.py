@@ -27,7 +27,6 @@ from rendering import (
 
 DUTCH = ["europe-west4", "nl-ams", "westeurope"]
 CONSOLE: Object = {"enabled": True, "tenant": "acme"}
-VELERO = "backup.velero.io/backup-volumes-excludes"
 LARGER: Object = {"size": "1Ti", "retained": True}
 COPIES = "[backup]\nvault_copies = true\n"
 RETAINED: Object = ISSUED | {"realm": "a" * 32, "restore": {"retainedVolumes": True}}
@@ -331,20 +330,6 @@ class Chart(ChartTest):
         self.refuses(r"need a \[backup\] table", **ISSUED, backup=BACKUP["backup"], config="")
         self.refuses("Never reuse an id", **ISSUED, lostNodes=[1])
         render(**BACKUP, automation={"operatorSecret": "own"})
-
-
-class Velero(ChartTest):
-    def test_velero_skips_the_data(self) -> None:
-        def annotations(objects: Object, name: str = "StatefulSet/chats-1") -> Any:
-            return objects[name]["spec"]["template"]["metadata"]["annotations"]
-
-        self.assertEqual(annotations(render()), {VELERO: "data"})
-        self.assertEqual(annotations(render(podAnnotations={VELERO: "data"})), {VELERO: "data"})
-        own = {"a": "b", VELERO: "cache"}
-        objects = render(**ISSUED, **BACKUP, podAnnotations=own, restore={"from": [{"id": 9, "site": "de/muc/muc1"}]})
-        for name in ["StatefulSet/chats-2", "Job/chats-9-hand-over-1"]:
-            self.assertEqual(annotations(objects, name), {"a": "b", VELERO: "cache,data"})
-        self.assertEqual(annotations(objects, "Job/chats-finish"), own)
 
 
 class Recovery(ChartTest):

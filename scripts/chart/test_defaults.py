@@ -3,12 +3,15 @@
 from typing import Any
 
 from rendering import (
+    BACKUP,
     ISSUED,
     ChartTest,
     Object,
+    Refused,
     bound,
     classes,
     configs,
+    helm,
     install_notes,
     nodes,
     pod,
@@ -20,6 +23,8 @@ RETENTION = "EUNOE_VOLUME_RETENTION"
 COPIES = "[backup]\nvault_copies = true\n"
 RETAINING = classes(storage_class("Retain"))
 DELETING = classes(storage_class("Delete"))
+VELERO = "backup.velero.io/backup-volumes-excludes"
+WITH_VELERO: Object = RETAINING | {"api/velero.io/v1": {}}
 UNKNOWN = "policy is unknown: .*storage.retained=true"
 
 
@@ -95,6 +100,54 @@ class Retention(ChartTest):
         }
         for config, copies in cases.items():
             self.assertEqual("most nodes is not final" in install_notes(config=config), copies, config)
+
+
+def labelled(*labels: str | None) -> Object:
+    """Retained volumes with these values of Velero's label."""
+    live = bound(*["Retain"] * len(labels))
+    for number, label in enumerate(labels, 1):
+        if label:
+            live[f"PersistentVolume/v{number}"]["metadata"] = {"labels": {"velero.io/exclude-from-backup": label}}
+    return live
+
+
+class Velero(ChartTest):
+    def test_velero_skips_the_data(self) -> None:
+        def annotations(objects: Object, name: str = "StatefulSet/chats-1") -> Any:
+            return objects[name]["spec"]["template"]["metadata"]["annotations"]
+
+        self.assertEqual(annotations(render()), {VELERO: "data"})
+        self.assertEqual(annotations(render(podAnnotations={VELERO: "data"})), {VELERO: "data"})
+        own = {"a": "b", VELERO: "cache"}
+        objects = render(**ISSUED, **BACKUP, podAnnotations=own, restore={"from": [{"id": 9, "site": "de/muc/muc1"}]})
+        for name in ["StatefulSet/chats-2", "Job/chats-9-hand-over-1"]:
+            self.assertEqual(annotations(objects, name), {"a": "b", VELERO: "cache,data"})
+        self.assertEqual(annotations(objects, "Job/chats-finish"), own)
+
+    def test_a_volume_that_it_would_snapshot_is_refused(self) -> None:
+        command = "kubectl label --overwrite persistentvolume v1 v3 velero.io/exclude-from-backup=true\n"
+        volumes = labelled(None, "true", "false")
+        for retained in (None, True, False):
+            self.refuses(command, WITH_VELERO | volumes, storage={"retained": retained})
+        self.refuses("v1 --patch .*\n.*persistentvolume v1 velero", WITH_VELERO | bound("Delete"))
+        render(volumes)
+
+    def test_the_notes_have_the_command_for_all_volumes_not_seen_with_the_label(self) -> None:
+        def command(*ids: int) -> str:
+            claims = " ".join(f"data-chats-{number}-0" for number in ids)
+            volumes = f"$(kubectl -n default get pvc {claims} --no-headers -o custom-columns=:spec.volumeName)"
+            return f"kubectl label --overwrite persistentvolume {volumes} velero.io/exclude-from-backup=true"
+
+        self.assertIn(f"Run this now: {command(1, 2, 3)}", install_notes(WITH_VELERO))
+        self.assertIn(f"Run this now: {command(3)}", install_notes(WITH_VELERO | labelled("true", "true")))
+        self.assertIn(f"installs Velero: {command(2, 3)}", install_notes(RETAINING | labelled("true", None)))
+        excluded = WITH_VELERO | labelled("true", "true", "true")
+        self.assertNotIn("Velero", install_notes(excluded))
+        self.assertIn(command(1, 2, 3), install_notes(excluded, storage={"retained": True, "checkRetention": False}))
+
+    def test_argo_cd_which_shows_no_notes_learns_of_the_label(self) -> None:
+        with self.assertRaisesRegex(Refused, "Velero is installed, so also give each volume the label"):
+            helm("template", "chats", "helm/eunoe", "--api-versions=velero.io/v1", values={"storage": {}})
 
 
 class Backups(ChartTest):

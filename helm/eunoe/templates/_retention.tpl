@@ -18,7 +18,7 @@
 
 {{/*
 The nodes' volumes as a JSON list. Each has the node's `id`, its `claim`, and the reclaim `policy` that it has or will
-get, or "" if that is unknown. One that exists also has its `name`.
+get, or "" if that is unknown. One that exists also has its `name`, and `isExcluded` if Velero skips it.
 */}}
 {{- define "eunoe.dataVolumes" -}}
 {{- $volumes := list }}
@@ -31,6 +31,7 @@ get, or "" if that is unknown. One that exists also has its `name`.
     {{- with $name }}{{ $volume = include "eunoe.lookup" (list "PersistentVolume" "" .) | fromJson }}{{ end }}
     {{- if $volume }}
       {{- $_ := set $found "name" $name }}
+      {{- $_ := set $found "isExcluded" (eq (dig "metadata" "labels" "velero.io/exclude-from-backup" "" $volume) "true") }}
       {{- $_ := set $found "policy" ($volume.spec.persistentVolumeReclaimPolicy | default "") }}
     {{- else }}
       {{- $class := dig "spec" "storageClassName" "" $claim | default $.Values.storage.className | default "" }}
@@ -50,6 +51,15 @@ get, or "" if that is unknown. One that exists also has its `name`.
 {{- else if not (has "" $policies) }}retained
 {{- else if kindIs "bool" .Values.storage.retained }}{{ ternary "retained" "deleted" .Values.storage.retained }}
 {{- end }}
+{{- end }}
+
+{{- define "eunoe.hasVelero" -}}
+{{ include "eunoe.hasApi" (list . "velero.io/v1") }}
+{{- end }}
+
+{{/* The command that makes Velero skip volumes. Their claims' labels are not enough. Argument: the volumes. */}}
+{{- define "eunoe.excludeCommand" -}}
+kubectl label --overwrite persistentvolume {{ . }} velero.io/exclude-from-backup=true
 {{- end }}
 
 {{- define "eunoe.copiesVaults" -}}

@@ -25,6 +25,15 @@
     {{- $problems = append $problems "Their reclaim policy is unknown, because storage.checkRetention is false, which --reuse-values may have kept from an older chart. Set it to true, or check the policy yourself and set storage.retained=true." }}
   {{- end }}
 {{- end }}
+{{- if include "eunoe.hasVelero" . }}
+  {{- $copied := list }}
+  {{- range $volumes }}{{ if and .name (not .isExcluded) }}{{ $copied = append $copied .name }}{{ end }}{{ end }}
+  {{- if $copied }}
+    {{- $problems = append $problems (printf "Velero can snapshot some volumes, and a copy of a vault undoes erasures. Delete any snapshots of them, run this, and try again: %s" (include "eunoe.excludeCommand" (join " " $copied))) }}
+  {{- else if not $retention }}
+    {{- $problems = append $problems "Velero is installed, so also give each volume the label velero.io/exclude-from-backup=true as soon as it exists. A copy of a vault undoes erasures." }}
+  {{- end }}
+{{- end }}
 {{- if $problems }}
   {{- fail (printf "%s\nSee docs/operations/kubernetes-recovery.md." (join "\n" $problems)) }}
 {{- end }}
