@@ -44,7 +44,8 @@ lostNodes: []
 # Ids that you removed with `eunoe cluster remove`. Needed only if the chart has no operator's certificate.
 removedNodes: []
 
-# Each entry gets a certificate and a context file in the Secret RELEASE-client-NAME.
+# Each entry gets a certificate and a context file in the Secret RELEASE-client-NAME. Its `tenant` is required:
+# a name, or "*" for all tenants, which the role `operator` needs.
 clients: []
 #  - {name: shop, role: platform, tenant: acme, keyGeneration: 0}   # raise it to give the client a new key
 #  - {name: crm, role: recipient, tenant: acme, recipient: crm}

@@ -26,6 +26,7 @@ from rendering import (
 )
 
 DUTCH = ["europe-west4", "nl-ams", "westeurope"]
+CLIENT: Object = {"name": "a", "role": "dpo", "tenant": "acme"}
 CONSOLE: Object = {"enabled": True, "tenant": "acme"}
 LARGER: Object = {"size": "1Ti", "retained": True}
 COPIES = "[backup]\nvault_copies = true\n"
@@ -322,8 +323,8 @@ class Chart(ChartTest):
     def test_values_that_contradict_each_other(self) -> None:
         self.refuses("for all nodes or for none", nodes=nodes(3) + ISSUED["nodes"])
         self.refuses("realm is required", realm="")
-        self.refuses("need certificates that the chart issues", clients=[{"name": "a", "role": "dpo"}])
-        self.refuses("name a is given twice", **ISSUED, clients=[{"name": "a", "role": "dpo"}] * 2)
+        self.refuses("need certificates that the chart issues", clients=[CLIENT])
+        self.refuses("name a is given twice", **ISSUED, clients=[CLIENT] * 2)
         self.refuses("keyGeneration needs", nodes=nodes(1, keyGeneration=1))
         self.refuses("needs your own certificates", **ISSUED, automation={"enabled": False})
         self.refuses("automation.operatorSecret", **BACKUP)

@@ -13,6 +13,7 @@ from rendering import (
     configs,
     helm,
     install_notes,
+    jobs_input,
     nodes,
     pod,
     render,
@@ -173,3 +174,27 @@ class Backups(ChartTest):
         for interval, schedule, saves in [("0 # off", "", False), ("0\r", "", False), ("0", "@daily", True), ("0x3c", "", True)]:
             notes = install_notes(**ISSUED, config=f"{COPIES}interval_s = {interval}\n", backup={"schedule": schedule})
             self.assertEqual(("most nodes is not final" in notes, "no message is backed up" in notes), (saves, not saves))
+
+
+class Tenants(ChartTest):
+    def test_a_client_gets_all_tenants_only_by_asking(self) -> None:
+        shop, admin = {"name": "shop", "role": "platform"}, {"name": "admin", "role": "operator"}
+        self.refuses(r'shop needs a tenant. Give its name, or "\*"', **ISSUED, clients=[shop])
+        for operator in (admin, admin | {"tenant": "acme"}):
+            self.refuses(r'admin needs tenant: "\*"', **ISSUED, clients=[operator])
+        self.refuses("must name one tenant", **ISSUED, console={"enabled": True, "tenant": "*"})
+        clients = [shop | {"tenant": "*"}, admin | {"tenant": "*"}]
+        self.assertEqual(jobs_input(render(**ISSUED, clients=clients))["clients"], clients)
+
+    def test_a_policy_is_required_unless_the_limits_say_otherwise(self) -> None:
+        cases = {
+            "": True,
+            "[limits]\nrequire_policy = true\n": True,
+            "[limits]\n# require_policy = false\n": True,
+            "[limits]\n[audit]\nrequire_policy = false\n": True,
+            ' [ "limits" ] # own\r\nclient_connections = 9\r\n require_policy=false # for now\r\n': False,
+        }
+        for tables, is_required in cases.items():
+            self.assertIs(jobs_input(render(config=f"[backup]\n{tables}"))["requiresPolicy"], is_required, tables)
+        self.assertRegex(install_notes(), "A tenant needs a policy .*eunoe policy init.*docs/dpo/policy.md")
+        self.assertNotIn("policy init", install_notes(config="[backup]\n[limits]\nrequire_policy = false\n"))

@@ -18,6 +18,10 @@ pattern must match the start of the value.
 {{- end }}
 {{- end }}
 
+{{- define "eunoe.requiresPolicy" -}}
+{{ if not (include "eunoe.configHas" (list . "limits" "require_policy" `false\b`)) }}true{{ end }}
+{{- end }}
+
 {{/*
 Each node's eunoed.toml. Bootstrap nodes list only each other, so they do not wait for nodes that join later. The
 nodes of a restore list only themselves. `eunoe kubernetes configure` adds a realm and keys that are not given.

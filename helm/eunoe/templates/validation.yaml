@@ -98,7 +98,9 @@
 {{- end }}
 {{- if and $restores $restore.spread (not $replicas) }}{{ fail "restore.spread needs replicas.count" }}{{ end }}
 {{- with .Values.console }}
-  {{- if and .enabled (not .tenant) }}{{ fail "console.tenant is required" }}{{ end }}
+  {{- if and .enabled (has (.tenant | default "") (list "" "*")) }}
+    {{- fail "console.tenant is required, and must name one tenant" }}
+  {{- end }}
   {{- if and .enabled (or .publicUrl (.oidc).issuer) (not (and .publicUrl (.oidc).issuer (.oidc).clientId)) }}
     {{- fail "console: give publicUrl, oidc.issuer and oidc.clientId together, because only a console with sign-in is published" }}
   {{- end }}
@@ -107,6 +109,11 @@
 {{- range $clients }}
   {{- if hasKey $names .name }}{{ fail (printf "clients: the name %s is given twice" .name) }}{{ end }}
   {{- $_ := set $names .name true }}
+  {{- if and (eq .role "operator") (ne (.tenant | default "") "*") }}
+    {{- fail (printf `clients: %s needs tenant: "*", because an operator administers the whole cluster` .name) }}
+  {{- else if not .tenant }}
+    {{- fail (printf `clients: %s needs a tenant. Give its name, or "*" for all tenants` .name) }}
+  {{- end }}
 {{- end }}
 {{- range $list := list "issuers" "clientAuthorities" }}
   {{- $names := list }}
