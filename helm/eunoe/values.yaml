@@ -152,9 +152,8 @@ residency:
 # Defaults to 4.
 dataGroups: null
 
-# Hashes of keys that every node refuses (`tls.revoked`). Changing null to a list restarts the nodes, and later
-# changes do not, so set it to [] before you need it.
-revokedKeys: null
+# Hashes of keys that every node refuses (`tls.revoked`). A change needs no restart.
+revokedKeys: []
 
 # Whole tables of eunoed.toml, applied to all nodes, such as `[backup]`, `[vault]` and `[limits]`.
 # The chart sets `[listen]` and `[tls]`.

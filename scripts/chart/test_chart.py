@@ -202,13 +202,14 @@ class Chart(ChartTest):
 
     def test_revoked_keys_reach_the_nodes_without_changing_their_pods(self) -> None:
         keys = ["ab" * 32, "cd" * 32]
-        empty, listed = render(**ISSUED, revokedKeys=[]), render(**ISSUED, revokedKeys=keys)
+        empty, listed = render(**ISSUED), render(**ISSUED, revokedKeys=keys)
         self.assertEqual(empty["StatefulSet/chats-1"], listed["StatefulSet/chats-1"])
         files = listed["ConfigMap/chats"]["data"]
         self.assertEqual(files["revoked"].split("\n"), keys)
         self.assertIn('revoked = "/etc/eunoe-chart/revoked"', files["node-1.toml"])
         self.assertIn("'path': 'revoked'", str(pod(listed)["volumes"]))
-        self.assertNotIn("revoked", render(**ISSUED)["ConfigMap/chats"]["data"]["node-1.toml"])
+        self.assertEqual(empty["ConfigMap/chats"]["data"], files | {"revoked": ""})
+        self.assertEqual(render(**ISSUED, revokedKeys=None), empty)
 
     def test_the_jobs_get_the_values(self) -> None:
         issuer = {"kind": "Issuer", "name": "own"}

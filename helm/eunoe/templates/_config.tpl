@@ -30,9 +30,7 @@ nodes of a restore list only themselves. `eunoe kubernetes configure` adds a rea
   {{- $table := include "eunoe.regionTable" . | fromJson }}
   {{- if not (include "eunoe.checksMachine" .) }}{{ $_ := set $table "regions" dict }}{{ end }}
   regions.json: {{ pick $table "regions" "aliases" | toJson | quote }}
-  {{- if kindIs "slice" .Values.revokedKeys }}
-  revoked: {{ join "\n" .Values.revokedKeys | quote }}
-  {{- end }}
+  revoked: {{ .Values.revokedKeys | default list | join "\n" | quote }}
   {{- with (.Values.certManager).trustBundle }}
   ca.crt: {{ quote . }}
   {{- end }}
@@ -69,9 +67,7 @@ nodes of a restore list only themselves. `eunoe kubernetes configure` adds a rea
     ca = "/etc/eunoe/ca.crt"
     cert = "/etc/eunoe/tls.crt"
     key = "/etc/eunoe/tls.key"
-    {{- if kindIs "slice" $.Values.revokedKeys }}
     revoked = "/etc/eunoe{{ if include "eunoe.automated" $ }}-chart{{ end }}/revoked"
-    {{- end }}
     {{- with include "eunoe.grantTables" $ | trim }}
     {{- nindent 4 . }}
     {{- end }}

@@ -98,9 +98,7 @@ volumeMounts:
           items:
             - {key: node-{{ (index . 1).id }}.toml, path: eunoed.toml}
             - {key: regions.json, path: regions.json}
-            {{- if kindIs "slice" $root.Values.revokedKeys }}
             - {key: revoked, path: revoked}
-            {{- end }}
             {{- if $bundle }}
             - {key: ca.crt, path: ca.crt}
             {{- end }}
