@@ -19,13 +19,16 @@ Object = dict[str, Any]
 REGION = "topology.kubernetes.io/region"
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 # Replaces the chart's access to the API server: live objects come from a table, by "KIND/NAME". Its key "api/VERSION"
-# stands for an installed API.
+# stands for an installed API, and "helm" has Helm's version.
 LOOKUP = """{{- define "live" }}{{ %s }}{{ end }}
 {{- define "eunoe.lookup" -}}
 {{ get (include "live" . | fromJson) (printf "%%s/%%s" (index . 0) (index . 2)) | default dict | toJson }}
 {{- end }}
 {{- define "eunoe.hasApi" -}}
 {{ if hasKey (include "live" . | fromJson) (printf "api/%%s" (index . 1)) }}true{{ end }}
+{{- end }}
+{{- define "eunoe.helmVersion" -}}
+{{ (include "live" . | fromJson).helm | default .Capabilities.HelmVersion.Version }}
 {{- end }}"""
 
 # Values with which the chart issues the certificates.

@@ -198,3 +198,13 @@ class Tenants(ChartTest):
             self.assertIs(jobs_input(render(config=f"[backup]\n{tables}"))["requiresPolicy"], is_required, tables)
         self.assertRegex(install_notes(), "A tenant needs a policy .*eunoe policy init.*docs/dpo/policy.md")
         self.assertNotIn("policy init", install_notes(config="[backup]\n[limits]\nrequire_policy = false\n"))
+
+
+class OldHelm(ChartTest):
+    def test_it_may_render_but_not_run_the_jobs(self) -> None:
+        old: Object = {"helm": "v3.18.6"}
+        cluster: Object = {"ConfigMap/": {"items": []}}
+        self.refuses("use Helm 3.19 or later", old | cluster)
+        render(old)
+        render(old | cluster, automation={"enabled": False})
+        render({"helm": "v3.19"} | cluster)

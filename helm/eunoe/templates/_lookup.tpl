@@ -13,3 +13,7 @@ kind namespace name).
 {{- define "eunoe.hasApi" -}}
 {{ if (index . 0).Capabilities.APIVersions.Has (index . 1) }}true{{ end }}
 {{- end }}
+
+{{- define "eunoe.helmVersion" -}}
+{{ .Capabilities.HelmVersion.Version }}
+{{- end }}

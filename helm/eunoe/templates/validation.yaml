@@ -26,6 +26,12 @@
   {{- end }}
 {{- end }}
 {{- $automated := include "eunoe.automated" . }}
+{{- if and $automated (semverCompare "<3.19.0-0" (include "eunoe.helmVersion" .)) }}
+  {{- /* Even an empty list is an answer. A Helm that gets none only renders, as for Argo CD, and runs no hooks. */}}
+  {{- if include "eunoe.lookup" (list "ConfigMap" .Release.Namespace "") | fromJson }}
+    {{- fail "use Helm 3.19 or later. After a failed job, this version would leave the jobs' rights to all Secrets in place" }}
+  {{- end }}
+{{- end }}
 {{- $operator := include "eunoe.operatorSecret" . }}
 {{- $clients := include "eunoe.clients" . | fromJsonArray }}
 {{- if $own }}
