@@ -33,6 +33,10 @@ class ArgoRelease(Release):
             argo.apply({"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "labels": labels}} | content)
         argo.apply({"apiVersion": API, "kind": "AppProject", "metadata": {"name": "default"}, "spec": ANYTHING})
 
+    def storage_values(self):
+        """Argo CD renders the chart without reading the cluster."""
+        return {"retained": True}
+
     def commit(self, values):
         """Puts a copy of the chart and the values into a repository, and returns it and the commit."""
         repository = self.directory / "repository"

@@ -85,6 +85,10 @@ class Release:
         }
         self.save()
 
+    def storage_values(self):
+        """None are needed, because the default storage class retains its volumes and Helm can see that."""
+        return {}
+
     def values(self):
         return copy.deepcopy(self.state["values"])
 
@@ -152,6 +156,31 @@ class Release:
     def client(self, *arguments):
         """Runs `eunoe` as the tenant's platform, and returns the objects that it prints."""
         return [json.loads(line) for line in run(*self.client_command(*arguments)).splitlines()]
+
+    def dpo(self, *arguments):
+        context = self.copy_context(f"{NAME}-client-dpo")
+        return run(self.state["program"], *arguments, "--context", context, "--tenant", TENANT, "--role=dpo")
+
+    def apply_policy(self):
+        policy = self.directory / "policy.toml"
+        policy.write_text(run(self.state["program"], "policy", "init", "support"))
+        self.dpo("policy", "apply", policy)
+
+    def confirm_restore(self):
+        """The tenant is blocked until then. After a spread restore, the groups may still be loading."""
+        eventually(lambda: self.dpo("policy", "confirm-restore"))
+
+    def doctor(self, *flags):
+        options = ["--context", self.state["operator"], "--role=operator", "--output=json"]
+        return attempt(self.state["program"], *options, "doctor", *flags)
+
+    def findings(self, name):
+        """The messages of one of the doctor's checks, whatever the others find."""
+        result = self.doctor()
+        findings = [json.loads(line) for line in result.stdout.splitlines()]
+        messages = [finding["message"] for finding in findings if finding["check"] == name]
+        check(messages, f"the doctor has no check `{name}`:\n{output(result)}")
+        return " ".join(messages)
 
     def operator(self, *arguments, context=None):
         options = ["--context", context or self.state["operator"], "--role=operator", "--output=json"]

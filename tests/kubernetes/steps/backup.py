@@ -35,16 +35,22 @@ def create_shared_volume(release):
     )
 
 
-def with_backups(release):
-    """The release's values, with a backup destination and a schedule."""
+def with_destination(release):
+    """The release's values, with a backup destination."""
     if "backup" not in release.namespace.names("persistentvolumeclaims"):
         create_shared_volume(release)
     return release.values() | {
         "config": CONFIG,
         "extraVolumes": [{"name": "backup", "persistentVolumeClaim": {"claimName": "backup"}}],
         "extraVolumeMounts": [{"name": "backup", "mountPath": "/mnt/backup"}],
-        "backup": {"schedule": "0 3 * * *", "keep": 14},
+        "backup": {},
     }
+
+
+def with_backups(release):
+    """The same with a CronJob. Only that saves data, so that the steps know what each backup set has."""
+    own = {"config": f"{CONFIG}interval_s = 0\n", "backup": {"schedule": "0 3 * * *", "keep": 14}}
+    return with_destination(release) | own
 
 
 def read(release, conversation):
@@ -60,7 +66,7 @@ def data_sets(release: Release) -> set[str]:
 
 def back_up(release):
     """Takes a backup, and then erases a person who is in it."""
-    if "backup" not in release.values():
+    if "schedule" not in release.values()["backup"]:
         release.upgrade(with_backups(release))
     schedule = release.namespace.get("cronjob", f"{NAME}-backup")["spec"]["schedule"]
     check(schedule == release.values()["backup"]["schedule"], f"the CronJob has the schedule {schedule}")
@@ -96,6 +102,7 @@ def restore(release, **options):
     release.deploy("upgrade", values | {"restore": {"from": old_nodes} | options})
     release.upgrade(values)
     eventually(lambda: check_removed(release, old))
+    release.confirm_restore()
     messages = read(release, backup["erased"])
     check(messages == [("ERASED", None)], f"the erased person's conversation reads as {messages}")
 

@@ -110,7 +110,7 @@ def change_client_key(release):
 
 def revoke_operator(release):
     values = release.values()
-    values["clients"] = [values["clients"][0], {"name": "second", "role": "operator"}]
+    values["clients"] = [*values["clients"][:2], {"name": "second", "role": "operator", "tenant": "*"}]
     release.upgrade(values)
     old = key_hash(certificate_in(release, f"{NAME}-operator"))
     release.operator("revoke", "--key-sha256", old, context=release.copy_context(f"{NAME}-client-second"))

@@ -1,13 +1,12 @@
 """Deleting the namespace, and the two recoveries of docs/operations/kubernetes-recovery.md."""
 
-import json
 import re
 import socket
 import textwrap
 from pathlib import Path
 from typing import Any
 
-from commands import attempt, check, eventually, output, run
+from commands import check, eventually, run
 from load import Load, check_writes
 from namespace import name_of
 from openbao import OpenBao
@@ -56,12 +55,8 @@ def check_notes(release: Release, *sentences: str) -> None:
 
 
 def check_doctor(release: Release) -> None:
-    """Other checks fail in a cluster without backups, so the exit code does not matter."""
-    options = ["--context", release.state["operator"], "--role=operator", "--output=json"]
-    result = attempt(release.state["program"], *options, "doctor")
-    findings = [json.loads(line) for line in result.stdout.splitlines()]
-    messages = " ".join(finding["message"] for finding in findings if finding["check"] == "disaster")
-    check(re.search("retain|retention", messages), f"the check `disaster` omits retention:\n{output(result)}")
+    messages = release.findings("disaster")
+    check("The volumes are retained" in messages, f"the check `disaster` omits retention: {messages}")
 
 
 def check_retention_is_reported(release: Release) -> None:
@@ -101,7 +96,7 @@ def read_realm(release: Release) -> str:
 def recover_from_volumes(release: Release) -> None:
     """With file vaults, and without a backup or a saved Secret."""
     namespace = release.namespace
-    values = installation.first_values(release) | {"storage": {"checkRetention": True}}
+    values = installation.first_values(release)
     installation.install_values(release, values)
     check_retention_is_reported(release)
     person = "person/retained"
@@ -173,6 +168,7 @@ def restore_from_bucket(release: Release) -> None:
     values = release.values() | {"realm": realm, "nodes": release.new_nodes(3), "lostNodes": old}
     release.deploy("install", values | {"restore": {"vaultCopies": True, "data": data_set}})
     release.upgrade(values)
+    release.confirm_restore()
 
     check_writes(release)
     check_erased(release, erased)

@@ -11,7 +11,12 @@ def first_values(release):
     return {
         "image": {"repository": "localhost/eunoe", "tag": "a"},
         "nodes": release.new_nodes(3),
-        "clients": [{"name": "shop", "role": "platform", "tenant": TENANT}],
+        "clients": [
+            {"name": "shop", "role": "platform", "tenant": TENANT},
+            {"name": "dpo", "role": "dpo", "tenant": TENANT},
+        ],
+        "storage": release.storage_values(),
+        "backup": {"none": True},
         "resources": RESOURCES,
     }
 
@@ -26,6 +31,7 @@ def install_values(release, values):
     for node_id in release.ids():
         service = release.namespace.get("service", f"{NAME}-{node_id}")["spec"]
         check(service["clusterIP"] != "None", f"the Service of node {node_id} is headless")
+    release.apply_policy()
     create_conversations(release)
 
 
@@ -41,6 +47,7 @@ def repair_install(release):
     result = release.try_deploy("install", crowded)
     check("its pod does not run" in output(result), f"helm install did not name the cause:\n{output(result)}")
     release.upgrade(values)
+    release.apply_policy()
     create_conversations(release)
 
 

@@ -26,9 +26,9 @@ def grow_volumes(release):
     namespace = release.namespace
     spec = volume_of(release, release.ids()[0])["spec"]
     values = release.values()
-    current = [spec["capacity"]["storage"], values.get("storage", {}).get("size", "0Gi")]
+    current = [spec["capacity"]["storage"], values["storage"].get("size", "0Gi")]
     size = f"{max(int(quantity.removesuffix('Gi')) for quantity in current) + 100}Gi"
-    values["storage"] = {"size": size}
+    values["storage"]["size"] = size
 
     namespace.patch("storageclass", [spec["storageClassName"]], {"allowVolumeExpansion": False})
     check_refused(release, values, "growth that the storage class does not allow", "expan|resiz")

@@ -1,0 +1,74 @@
+"""An install as in docs/operations/kubernetes.md, which is safe without a switch."""
+
+import json
+import re
+import socket
+from pathlib import Path
+
+from commands import attempt, background, check, eventually, output, run
+from load import create_conversations
+from release import Release, claim_name
+from steps import backup, disaster, installation
+from steps.refusals import check_refused
+
+
+def check_brake(release: Release) -> None:
+    messages = release.findings("brake")
+    check(messages.startswith("Beyond 100 an hour"), f"the default brake is not set: {messages}")
+
+
+def check_policy_is_required(release: Release) -> None:
+    result = attempt(*release.client_command("conversation", "create", "--visitor", "visitor/early"))
+    refused = result.returncode != 0 and "POLICY_REQUIRED" in output(result)
+    check(refused, f"a tenant without a policy was not refused:\n{output(result)}")
+
+
+def install(release: Release) -> None:
+    """The default storage class retains its volumes, which the chart must find out by itself."""
+    release.state["values"] = installation.first_values(release)
+    release.deploy("install", backup.with_destination(release), "--wait")
+    release.check_serving()
+    eventually(lambda: check_brake(release))
+    check_policy_is_required(release)
+    release.apply_policy()
+    create_conversations(release)
+
+
+def key_of_witness(log: Path) -> str:
+    lines = [line for line in log.read_text().splitlines(keepends=True) if line.endswith("}\n")]
+    check(lines, f"the witness has not started:\n{log.read_text()}")
+    return json.loads(lines[0])["key"]
+
+
+def check_strict_doctor(release: Release) -> None:
+    result = release.doctor("--strict")
+    check(result.returncode == 0, f"the doctor is not satisfied:\n{output(result)}")
+
+
+def pass_doctor(release: Release) -> None:
+    program, log = release.state["program"], release.work / "logs/witness.log"
+    policy = run(program, "audit", "policy", "--context", release.state["operator"], "--role=operator")
+    log_key = re.search(r"^log (\S+)", policy, re.MULTILINE)[1]
+    # Pods reach the control plane's address, which exists only in the cluster's own network.
+    address = f"{socket.gethostbyname('control')}:7480"
+    options = ["--dir", release.directory / "witness", "--name=witness.example/w1", "--listen", address]
+    log.write_text("")
+    with background([program, "--output=json", "witness", *options, "--log", log_key], log):
+        key = eventually(lambda: key_of_witness(log), 30)
+        witness = f'[[audit.witnesses]]\nkey = "{key}"\nurl = "http://{address}"\n'
+        release.upgrade(release.values() | {"config": backup.CONFIG + witness})
+        eventually(lambda: check_strict_doctor(release), 240)
+
+
+def exclude_from_velero(release: Release) -> None:
+    """The chart knows Velero by its API."""
+    namespace = release.namespace
+    namespace.define_kind("velero.io", "v1", "Backup")
+    try:
+        check_refused(release, release.values(), "volumes that Velero would snapshot", "Velero can snapshot")
+        claims = " ".join(claim_name(node_id) for node_id in release.ids())
+        disaster.run_documented("kubectl label", namespace=namespace.name, claims=claims)
+        with release.without_restart():
+            release.upgrade(release.values())
+    finally:
+        namespace.kubectl("delete", "crd", "backups.velero.io")
