@@ -1,7 +1,10 @@
 """Tests that the Helm chart takes no risk that the values do not ask for."""
 
+import re
 from typing import Any
 
+import yaml  # type: ignore[import-untyped]
+from regions import ROOT
 from rendering import (
     BACKUP,
     ISSUED,
@@ -34,11 +37,23 @@ def retention(live: Object | None = None, **storage: Any) -> Any:
     return variable["value"]
 
 
+class Manual(ChartTest):
+    def test_the_values_of_the_install_page_need_no_switch(self) -> None:
+        page = (ROOT / "docs/operations/kubernetes.md").read_text()
+        values = yaml.safe_load(re.findall(r"```yaml\n(.*?)```", page, re.DOTALL)[0]) | {"realm": ""}
+        live = {"StorageClass/retained": storage_class("Retain", False)}
+        objects = render(live, **values)
+        self.assertEqual(pod(objects)["containers"][0]["env"], [{"name": RETENTION, "value": "retained"}])
+        for config in configs(objects):
+            self.assertEqual({"backup", "no_backup", "recommended", "limits"} & set(config), {"backup"})
+        self.assertNotIn("WARNING", install_notes(live, **values))
+
+
 class Retention(ChartTest):
     def test_a_new_volume_has_the_policy_of_its_class(self) -> None:
         self.assertEqual(retention(classes({"metadata": {}}, storage_class("Retain"))), "retained")
         deleting = classes(storage_class(None), storage_class("Retain", False, 2027))
-        self.refuses("retained=false.*\n.*nodes: 1, 2, 3. For a first install, set storage.className", deleting, storage={})
+        self.refuses("retained=false.*\n.*nodes: 1, 2, 3. .*set storage.className", deleting, storage={})
         self.refuses(UNKNOWN, classes(storage_class("Retain", False)), storage={})
         defaults = [storage_class("Delete", year=2025), storage_class("Retain"), storage_class("Delete", year=2024)]
         self.assertEqual(retention(classes(*defaults)), "retained")
@@ -171,9 +186,11 @@ class Backups(ChartTest):
         self.refuses(r"need a \[backup\] table", **ISSUED, config="", backup={"none": True, "schedule": "0 3 * * *"})
 
     def test_the_notes_promise_no_restore_if_nothing_saves_messages(self) -> None:
-        for interval, schedule, saves in [("0 # off", "", False), ("0\r", "", False), ("0", "@daily", True), ("0x3c", "", True)]:
+        cases = [("0 # off", "", False), ("0\r", "", False), ("0", "@daily", True), ("0x3c", "", True)]
+        for interval, schedule, saves in cases:
             notes = install_notes(**ISSUED, config=f"{COPIES}interval_s = {interval}\n", backup={"schedule": schedule})
-            self.assertEqual(("most nodes is not final" in notes, "no message is backed up" in notes), (saves, not saves))
+            self.assertEqual("most nodes is not final" in notes, saves)
+            self.assertEqual("no message is backed up" in notes, not saves)
 
 
 class Tenants(ChartTest):

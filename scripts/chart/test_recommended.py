@@ -12,6 +12,9 @@ class Recommended(ChartTest):
         for off in (False, None):
             self.assertEqual(render(nodes=nodes(1), recommended=off), objects)
         self.assertNotIn("recommended", str(objects))
+        # The hash of an empty configuration. Another one would restart the nodes of existing releases.
+        empty = render(config="", backup={"none": True})["StatefulSet/chats-1"]
+        self.assertEqual(empty["spec"]["template"]["metadata"]["labels"]["eunoe/config"], "e3b0c44298fc1c14")
         self.refuses("recommended", **amended(RECOMMENDED, recommended="true"))
 
     def test_every_node_gets_the_key(self) -> None:
