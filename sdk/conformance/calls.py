@@ -82,7 +82,8 @@ def a_person_is_exported_and_erased_with_a_receipt(session: Session) -> None:
     paths["receipt"].write_bytes(receipt.encode())
     paths["ticket"].write_bytes(erasure["ticket"].encode())
     session.cluster.run("audit", "policy", "-o", paths["policy"])
-    session.cluster.run("verify", "receipt", paths["receipt"], "--policy", paths["policy"], "--ticket", paths["ticket"])
+    files = (paths["receipt"], "--policy", paths["policy"], "--ticket", paths["ticket"])
+    session.cluster.run("verify", "receipt", *files, "--min-strength", "test")
 
 
 def _appends_per_node(session: Session, through_follower: bool) -> tuple[dict[int, int], dict[int, int]]:

@@ -33,7 +33,7 @@ def run_python_quickstart(cluster: Cluster) -> None:
     assert printed.startswith("1 Guten Tag!\n") and f"```\n{printed}```" in page
     (cluster.root / "policy").unlink(missing_ok=True)
     cluster.run("audit", "policy", "-o", "policy")
-    cluster.run("verify", "receipt", "python-receipt.json", "--policy", "policy")
+    cluster.run("verify", "receipt", "python-receipt.json", "--policy", "policy", "--min-strength", "test")
 
 
 def test_the_python_quickstart_runs_twice_from_the_installed_wheel(cluster: Cluster) -> None:

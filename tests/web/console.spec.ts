@@ -184,7 +184,8 @@ test("an erasure shows its stages and recipients, and its downloads verify", asy
     const { name, buffer } = await download(page.getByRole("link", { name: link }));
     writeFileSync(file(name), buffer);
   }
-  eunoe("verify receipt --require-complete", file(`${erasure}.eunoe-receipt`), "--policy", file("policy"));
+  const receipt = file(`${erasure}.eunoe-receipt`);
+  eunoe("verify receipt --min-strength test --require-complete", receipt, "--policy", file("policy"));
 });
 
 test("long lists continue on a next page without a gap or a repeat", async ({ stack, open }) => {
@@ -308,7 +309,9 @@ const choose = (page: Page, label: string, name: string) =>
 /** Expects a title, and the output or the failure of `eunoe verify` with these arguments. */
 async function expectVerdict(page: Page, title: string, ...args: string[]) {
   await expect(page.getByRole("status").getByRole("heading")).toHaveText(title);
-  const { status, stdout, stderr } = run("verify", ...args, "--policy", file("policy"));
+  // The page accepts every class of vault, and states it.
+  const strength = args[0] === "receipt" ? ["--min-strength", "test"] : [];
+  const { status, stdout, stderr } = run("verify", ...args, ...strength, "--policy", file("policy"));
   expect(status, stderr).toBe(title === "Not valid" ? 3 : 0);
   if (status === 0) await expect(page.locator("pre")).toHaveText(stdout.replace(file("issued.annex"), "file"));
   else await expect(page.getByRole("status")).toContainText(stderr.replace("eunoe: not valid: ", ""));

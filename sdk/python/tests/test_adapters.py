@@ -141,5 +141,6 @@ def test_an_agent_outlives_the_leader_and_its_person_is_exported_and_erased(kind
         client.wait_for_erasure(erasure.erasure.id, timeout=120)
         cluster.run("erasure", "receipt", erasure.erasure.id, "--tenant", "acme", "-o", "receipt")
         cluster.run("audit", "policy", "-o", "policy")
-        verdict = cluster.run("verify", "receipt", "receipt", "--policy", "policy", "--output", "json")
+        options = ("--policy", "policy", "--min-strength", "test", "--output", "json")
+        verdict = cluster.run("verify", "receipt", "receipt", *options)
         assert json.loads(verdict)["valid"]

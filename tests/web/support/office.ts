@@ -47,7 +47,8 @@ export class Office {
   async start() {
     const { url } = this.issuer;
     const keys = (at: string) => `issuer = "${at}"\njwks_url = "${at}/jwks"\n`;
-    const tables = [`[identity.oidc]\n${keys(url)}audience = "${AUDIENCE}"\nsubject_claim = "account"\nleeway_seconds = 0`];
+    const staff = `roles = ["dpo", "auditor"]\ntenants = ["*"]\nsubject_claim = "account"\nleeway_seconds = 0`;
+    const tables = [`[identity.oidc]\n${keys(url)}audience = "${AUDIENCE}"\n${staff}`];
     for (const [name, product] of Object.entries(PRODUCTS)) {
       const issuer = await Issuer.start(product);
       this.products.set(name, issuer);
@@ -57,7 +58,8 @@ export class Office {
     await writeFile(this.file("issuers"), `\n${tables.join("\n")}\n`);
     // `eunoe dev` writes a node's configuration at each start, so a wrapper limits its issuer and adds the others.
     const shop = `[[identity.issuers]]\\nroles = ["subject", "agent"]\\ntenants = ["${SHOP_TENANT}"]`;
-    const edit = `sed -i 's|^\\[identity.oidc\\]|${shop}|' "$2" && cat '${this.file("issuers")}' >>"$2"`;
+    const limit = `/^roles =/d; /^tenants =/d; s|^\\[identity.oidc\\]|${shop}|`;
+    const edit = `sed -i '${limit}' "$2" && cat '${this.file("issuers")}' >>"$2"`;
     const wrapper = `#!/bin/sh\n${edit} && exec "$EUNOE_BINARIES/eunoed" "$@"\n`;
     await writeFile(this.file("eunoed"), wrapper, { mode: 0o755 });
     const options = ["--dir", this.file("cluster"), "--browser", "--detach", ...SITES.flatMap((site) => ["--site", site])];
@@ -115,7 +117,7 @@ export class Office {
   async verify(receipt: { name: string; buffer: Buffer }, ticket: typeof receipt) {
     for (const { name, buffer } of [receipt, ticket]) await writeFile(this.file(name), buffer, { mode: 0o600 });
     const files = [this.file(receipt.name), "--ticket", this.file(ticket.name), "--policy", this.file("policy")];
-    return (await run(PROGRAM, ["verify", "receipt", ...files])).stdout;
+    return (await run(PROGRAM, ["verify", "receipt", "--min-strength", "test", ...files])).stdout;
   }
 
   async stop() {
