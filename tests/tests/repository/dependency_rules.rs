@@ -82,7 +82,12 @@ fn selecting_one_package_enables_the_features_of_the_workspace() {
         let lines = tree(&[selection, &["--edges", "normal,build,dev"]].concat());
         let lines = lines.iter().map(|line| line.trim_end_matches("(*)").trim_end());
         // No package can depend on these, because they have no library.
-        let programs = ["eunoe-kubernetes ", "eunoe-conformance ", "eunoe-instrumented "];
+        let programs = [
+            "eunoe-kubernetes ",
+            "eunoe-conformance ",
+            "eunoe-instrumented ",
+            "eunoe-scripted ",
+        ];
         let is_program = |line: &str| programs.iter().any(|name| line.starts_with(name));
         lines
             .filter(|line| !line.is_empty() && !is_program(line))
