@@ -129,6 +129,10 @@ capabilities! {
         /// say whether their holder has placeholders.
         CompleteChanges,
     }
+    19 {
+        /// A person counts once in an hour against their tenant's budget.
+        ChargesByPerson,
+    }
 }
 
 impl Capability {

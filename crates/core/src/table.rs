@@ -273,6 +273,8 @@ pub(crate) const MESSAGE_JOURNAL: u8 = 0xb3;
 pub(crate) const DELETION: u8 = 0xb4;
 /// Data groups: the tenant of each row of the journal of messages, by its number.
 pub(crate) const JOURNAL_ORDER: u8 = 0xb5;
+/// Control group: the people who count against each tenant's budget of erasures.
+pub(crate) const BRAKE_CHARGES: u8 = 0xb6;
 
 /// Builds a key of `table` from its parts.
 pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {

@@ -55,7 +55,7 @@ pub use custody::share_keys::{
     ShareKey, ShareKeys, absence_before, current_share_keys, retained_shares, share_keys,
 };
 pub use erasure::brake::{
-    Brake, BrakeCommand, BrakeUse, BrakedRow, RELEASES_MAX, Releases, brake, brake_use, braked,
+    Brake, BrakeCommand, BrakeUse, BrakedRow, People, RELEASES_MAX, Releases, brake, brake_use, braked,
     braked_erasures, engaged_brake, holds_shortened, is_brake_decided,
 };
 pub use erasure::command::{

@@ -301,15 +301,15 @@ impl Cleared {
             target,
             ..request.clone()
         };
-        // Only a cluster that has a brake knows its commands.
         let brake = groups
             .control()
             .with_view(|view| control::brake(view, Some(&tenant)))??;
         let command = match brake.is_some() && self.cause.has(Duty::CountInBudget) {
-            true => Command::Brake(BrakeCommand::Request(
-                request,
-                budget::people(groups, tenant, target)?,
-            )),
+            true => {
+                let people = Box::pin(budget::people(groups, tenant, target)).await?;
+                let command = |view: &dyn eunoe_core::StateView| BrakeCommand::request(view, request, people);
+                Command::Brake(groups.control().with_view(command)??)
+            }
             false => Command::RequestErasure(request),
         };
         let reply = groups.propose_control(command.encode().into()).await?;

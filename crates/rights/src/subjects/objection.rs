@@ -187,7 +187,13 @@ impl RightsService {
                         .decision(&purpose.name)
                         .filter(|it| it.state() == PurposeState::Completed);
                     if known.is_none() && caller.role != Role::Dpo {
-                        budget::spend(&self.context.groups, subject.tenant, family.members.len()).await?;
+                        let kids = Vec::from_iter(family.members.iter().map(|member| member.kid));
+                        budget::spend(
+                            &self.context.groups,
+                            subject.tenant,
+                            eunoe_core::control::People { kids },
+                        )
+                        .await?;
                     }
                     known.unwrap_or_else(|| self.decision(&purpose.name, PurposeState::Completed))
                 }

@@ -4,6 +4,7 @@ use eunoe_types::{ErasureId, Fault, Kid, TimeMs, limits};
 
 use super::command::RequestErasure;
 use super::row::ErasureRow;
+use crate::capability::Capability;
 use crate::control::query::index_of;
 use crate::control::scan::range;
 use crate::encoding::{Checked, List, fields, row, variants};
@@ -15,6 +16,8 @@ const MINUTE_MS: u64 = 60_000;
 const WINDOW_MINUTES: u64 = 60;
 /// Minutes on both sides of the present, because the proposers' clocks differ.
 const MINUTES_MAX: usize = 2 * WINDOW_MINUTES as usize + 1;
+/// How many of the people who count against a budget are remembered. An earlier one would count again.
+const CHARGES_MAX: usize = 2 * limits::PARTICIPANTS_MAX;
 /// Stands for all tenants in the keys of rows. Kids are random, so none has this one.
 pub(super) const ALL_TENANTS: Kid = Kid([0; 16]);
 /// Maximum number of erasures that one command releases.
@@ -80,6 +83,17 @@ pub enum BrakeCommand {
         /// The proposer's time.
         time: TimeMs,
     },
+    /// Like [`Request`](Self::Request), but those who count already cost nothing.
+    RequestFor(RequestErasure, People),
+    /// Like [`Spend`](Self::Spend), but those who count already cost nothing.
+    SpendFor {
+        /// The tenant's key.
+        tenant: Kid,
+        /// Whom it concerns.
+        people: People,
+        /// The proposer's time.
+        time: TimeMs,
+    },
 }
 
 variants! {
@@ -90,7 +104,80 @@ variants! {
         4 => Hasten { id, hold_s },
         5 => Recommend(brake),
         6 => Spend { tenant, people, time },
+        7 => RequestFor(request, people),
+        8 => SpendFor { tenant, people, time },
     }
+}
+
+impl BrakeCommand {
+    /// Returns the command that requests an erasure at the cluster's version.
+    pub fn request(view: &dyn StateView, request: RequestErasure, people: People) -> Result<Self, Fault> {
+        Ok(match Capability::ChargesByPerson.is_enabled(view)? {
+            true => Self::RequestFor(request, people),
+            false => Self::Request(request, people.count()),
+        })
+    }
+
+    /// Returns the command that counts a destruction at the cluster's version.
+    pub fn spend(view: &dyn StateView, tenant: Kid, people: People, time: TimeMs) -> Result<Self, Fault> {
+        Ok(match Capability::ChargesByPerson.is_enabled(view)? {
+            true => Self::SpendFor { tenant, people, time },
+            false => Self::Spend {
+                tenant,
+                people: people.count(),
+                time,
+            },
+        })
+    }
+}
+
+/// The people whom a destruction concerns. Data of no person stands for itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct People {
+    /// Their keys.
+    pub kids: Vec<Kid>,
+}
+
+fields! { People { kids: List(limits::PARTICIPANTS_MAX) } }
+
+impl People {
+    pub(super) fn count(&self) -> u32 {
+        u32::try_from(self.kids.len()).unwrap_or(u32::MAX)
+    }
+}
+
+/// The people who count against a tenant's budget, so that someone who deletes all their chats costs as much as one
+/// erasure.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Charges {
+    /// Each person's key, and the minute in which they were counted. The oldest is first.
+    people: Vec<(Kid, u64)>,
+}
+
+row! { Charges { people: List(CHARGES_MAX) } }
+
+impl Charges {
+    pub(super) fn key(tenant: &Kid) -> Vec<u8> {
+        table::key(table::BRAKE_CHARGES, &[tenant.as_bytes()])
+    }
+
+    /// Adds the people who do not count yet, and returns their number.
+    pub(super) fn add(&mut self, people: &People, now: TimeMs) -> u32 {
+        self.people.retain(|(_, minute)| is_recent(*minute, now));
+        let mut added = 0;
+        for kid in &people.kids {
+            if self.people.iter().all(|(known, _)| known != kid) {
+                self.people.push((*kid, now.0 / MINUTE_MS));
+                added += 1;
+            }
+        }
+        self.people.drain(..self.people.len().saturating_sub(CHARGES_MAX));
+        added
+    }
+}
+
+fn is_recent(minute: u64, now: TimeMs) -> bool {
+    minute.abs_diff(now.0 / MINUTE_MS) <= WINDOW_MINUTES
 }
 
 /// The erasures to release.
@@ -139,7 +226,7 @@ impl BrakeUse {
 
     fn recent(&self, now: TimeMs) -> impl Iterator<Item = (u64, u32)> {
         let minutes = self.minutes.iter().copied();
-        minutes.filter(move |(minute, _)| minute.abs_diff(now.0 / MINUTE_MS) <= WINDOW_MINUTES)
+        minutes.filter(move |(minute, _)| is_recent(*minute, now))
     }
 
     /// The erasures of the last hour that count against the budget.

@@ -12,7 +12,7 @@ use eunoe_types::{Decoder, ErasureId, Kid, NodeId};
 use super::backup::rule::decode_destination;
 use super::backup::vault_copies::VaultCopyRow;
 use super::custody::rotation::RotationRow;
-use super::erasure::brake::{BrakeRow, BrakeUse, BrakedRow};
+use super::erasure::brake::{BrakeRow, BrakeUse, BrakedRow, Charges};
 use super::erasure::full_rekey::FullRekeyRow;
 use super::membership::addresses::ReportRow;
 use super::membership::approval::ApprovalRow;
@@ -89,7 +89,7 @@ pub(crate) fn check_row(
         table::DESTROYED => keys::destroyed(pass, view, key)?,
         table::BACKUP | table::RETIRED_TLS_KEY => drop(part::<32>(key, 0)?),
         table::DESTINATION => destination(pass, view, key, value)?,
-        table::BRAKE..=table::HOLDS_SHORTENED => brake(table, value)?,
+        table::BRAKE..=table::HOLDS_SHORTENED | table::BRAKE_CHARGES => brake(table, value)?,
         table::VISIBILITY_JOURNAL => Decoder::new(value).finish()?,
         table::LAST_VISIBILITY_CHANGE => drop(index_of(value)?),
         table::VAULT_COPY => drop(VaultCopyRow::decode(value)?),
@@ -119,6 +119,7 @@ fn brake(table: u8, value: &[u8]) -> Result<(), Unchecked> {
         table::BRAKE => drop(BrakeRow::decode(value)?),
         table::BRAKE_USE => drop(BrakeUse::decode(value)?),
         table::BRAKED => drop(BrakedRow::decode(value)?),
+        table::BRAKE_CHARGES => drop(Charges::decode(value)?),
         _ => drop(index_of(value)?),
     }
     Ok(())

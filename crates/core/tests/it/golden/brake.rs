@@ -1,6 +1,7 @@
 //! Golden commands and rows of the brake on mass erasure.
 
-use eunoe_core::control::{Brake, BrakeCommand, Command, Releases, Reply};
+use eunoe_core::control::{Brake, BrakeCommand, Command, People, Rejection, Releases, Reply};
+use eunoe_types::TimeMs;
 
 use super::control_commands::assert_commands;
 use crate::control::group::{Group, TENANT, erasure_id, kid, request};
@@ -66,6 +67,59 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
 #[test]
 fn commands_match_golden_bytes_and_decode() {
     assert_commands(COMMANDS, commands());
+}
+
+#[test]
+fn charges_by_person_match_golden_bytes_and_need_version_19() {
+    let people = || People { kids: vec![kid(0)] };
+    let Command::RequestErasure(erasure) = request(erasure_id(0), kid(0), 1, false) else {
+        unreachable!("`request` makes this command")
+    };
+    let spend = BrakeCommand::SpendFor {
+        tenant: TENANT,
+        people: people(),
+        time: TimeMs(4),
+    };
+    let commands = vec![
+        ("spend", Command::Brake(spend)),
+        (
+            "request",
+            Command::Brake(BrakeCommand::RequestFor(erasure, people())),
+        ),
+    ];
+    let bytes = [
+        (
+            "spend",
+            "018d0841414141414141414141414141414141010000000050505050505050505050505004",
+        ),
+        (
+            "request",
+            "018d070000000050505050505050505050505000000000505050505050505050505050414141414141414141414141414141410101010101010101000100000000040100000000505050505050505050505050",
+        ),
+    ];
+    assert_commands(&bytes, commands.clone());
+
+    let mut group = Group::with_subjects(1);
+    group.propose(&Command::RaiseVersion(18));
+    group.propose(&Command::Brake(BrakeCommand::Recommend(Brake::RECOMMENDED)));
+    assert_eq!(
+        group.propose(&commands[0].1),
+        Reply::Rejected(Rejection::WrongVersion)
+    );
+    group.propose(&Command::RaiseVersion(19));
+    for (name, command) in &commands {
+        assert!(!matches!(group.propose(command), Reply::Rejected(_)), "{name}");
+    }
+    let mut rows = rows_of(&group.rows);
+    rows.retain(|(key, _)| ["ae", "b6"].contains(&&key[..2]));
+    let expected = [
+        ("ae41414141414141414141414141414141", "0101000100"),
+        (
+            "b641414141414141414141414141414141",
+            "01010000000050505050505050505050505000",
+        ),
+    ];
+    assert_golden(&expected, &rows);
 }
 
 #[test]

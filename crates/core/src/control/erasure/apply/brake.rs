@@ -4,30 +4,40 @@ use eunoe_types::{ErasureId, Fault, Kid, LogPosition};
 
 use super::fence;
 use crate::control::erasure::brake::{
-    ALL_TENANTS, Brake, BrakeCommand, BrakeRow, BrakeUse, BrakedRow, brake, brake_use, braked, engaged_brake,
-    holds_shortened, is_brake_decided,
+    ALL_TENANTS, Brake, BrakeCommand, BrakeRow, BrakeUse, BrakedRow, Charges, People, brake, brake_use,
+    braked, engaged_brake, holds_shortened, is_brake_decided,
 };
 use crate::control::erasure::command::RequestErasure;
 use crate::control::erasure::query::erasure;
 use crate::control::erasure::row::{ErasureRow, ErasureState};
 use crate::control::query::key_state;
 use crate::control::reply::{Answer, Rejection, Reply};
+use crate::state_view::decoded;
 use crate::{Capability, Txn, table};
+use eunoe_types::TimeMs;
 
 pub(crate) fn apply(txn: &mut Txn<'_>, at: LogPosition, command: &BrakeCommand) -> Result<Answer, Fault> {
-    if !Capability::ErasureBrake.is_enabled(txn)? {
+    let capability = match matches!(
+        command,
+        BrakeCommand::RequestFor(..) | BrakeCommand::SpendFor { .. }
+    ) {
+        true => Capability::ChargesByPerson,
+        false => Capability::ErasureBrake,
+    };
+    if !capability.is_enabled(txn)? {
         return Ok(Err(Rejection::WrongVersion));
     }
     match command {
         BrakeCommand::Set { tenant, brake } => return set(txn, tenant.as_ref(), *brake),
         BrakeCommand::Recommend(_) if is_brake_decided(txn)? => {}
         BrakeCommand::Recommend(brake) => return set(txn, None, Some(*brake)),
-        BrakeCommand::Request(new, people) => return request(txn, at, new, *people),
+        BrakeCommand::Request(new, people) => return request(txn, at, new, Cost::Count(*people)),
+        BrakeCommand::RequestFor(new, people) => return request(txn, at, new, Cost::Of(people)),
         BrakeCommand::Spend { tenant, people, time } => {
-            if engaged_brake(txn, tenant, *people, *time)?.is_some() {
-                return Ok(Err(Rejection::BudgetSpent));
-            }
-            change_use(txn, tenant, |used| used.count(*time, *people))?;
+            return spend(txn, tenant, Cost::Count(*people), *time);
+        }
+        BrakeCommand::SpendFor { tenant, people, time } => {
+            return spend(txn, tenant, Cost::Of(people), *time);
         }
         BrakeCommand::Release(releases) => {
             for id in &releases.ids {
@@ -44,6 +54,39 @@ pub(crate) fn apply(txn: &mut Txn<'_>, at: LogPosition, command: &BrakeCommand) 
         }
     }
     Ok(Ok(Reply::Done))
+}
+
+/// What a destruction takes from a budget.
+#[derive(Clone, Copy)]
+enum Cost<'a> {
+    Count(u32),
+    Of(&'a People),
+}
+
+/// Counts a destruction. If the budget is too small, it returns the brake instead.
+fn charge(txn: &mut Txn<'_>, tenant: &Kid, cost: Cost<'_>, time: TimeMs) -> Result<Option<Brake>, Fault> {
+    let (count, charges) = match cost {
+        Cost::Count(count) => (count, None),
+        Cost::Of(people) => {
+            let mut charges = decoded(txn, &Charges::key(tenant), Charges::decode)?.unwrap_or_default();
+            (charges.add(people, time), Some(charges))
+        }
+    };
+    let engaged = engaged_brake(txn, tenant, count, time)?;
+    if engaged.is_none() {
+        change_use(txn, tenant, |used| used.count(time, count))?;
+        if let Some(charges) = charges {
+            txn.put(Charges::key(tenant), charges.encode());
+        }
+    }
+    Ok(engaged)
+}
+
+fn spend(txn: &mut Txn<'_>, tenant: &Kid, cost: Cost<'_>, time: TimeMs) -> Result<Answer, Fault> {
+    Ok(match charge(txn, tenant, cost, time)? {
+        Some(_) => Err(Rejection::BudgetSpent),
+        None => Ok(Reply::Done),
+    })
 }
 
 fn find(txn: &Txn<'_>, id: &ErasureId) -> Result<Option<(ErasureRow, BrakedRow)>, Fault> {
@@ -68,7 +111,12 @@ fn set(txn: &mut Txn<'_>, tenant: Option<&Kid>, brake: Option<Brake>) -> Result<
 }
 
 /// The fence comes first, and is the same with and without the brake.
-fn request(txn: &mut Txn<'_>, at: LogPosition, new: &RequestErasure, people: u32) -> Result<Answer, Fault> {
+fn request(
+    txn: &mut Txn<'_>,
+    at: LogPosition,
+    new: &RequestErasure,
+    cost: Cost<'_>,
+) -> Result<Answer, Fault> {
     let answer = fence::request(txn, at, new)?;
     let is_counted = matches!(answer, Ok(Reply::Erasure { created: true, .. }))
         && brake(txn, Some(&new.tenant))?.is_some();
@@ -76,8 +124,7 @@ fn request(txn: &mut Txn<'_>, at: LogPosition, new: &RequestErasure, people: u32
     else {
         return Ok(answer);
     };
-    let Some(brake) = engaged_brake(txn, &row.tenant, people, new.time)? else {
-        change_use(txn, &row.tenant, |used| used.count(new.time, people))?;
+    let Some(brake) = charge(txn, &row.tenant, cost, new.time)? else {
         return Ok(answer);
     };
     let held = BrakedRow {
