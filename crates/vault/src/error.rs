@@ -65,6 +65,11 @@ pub enum VaultError {
     /// The key server's CA file has no usable certificate.
     #[error("the CA file {0}")]
     BadAuthorities(eunoe_http::PemError),
+    /// The settings claim that a key server with persistent storage keeps no copies.
+    #[error(
+        "vault.retention_days is 0, but the key server's storage keeps deleted keys for a while; set it to that time"
+    )]
+    KeepsDeletedKeys,
     /// The key server's token file is missing, unreadable or empty, for example while it is being rewritten.
     #[error("cannot read a token from vault.token_file: {problem}")]
     NoToken {

@@ -47,23 +47,16 @@ impl VaultConfig {
         other
     }
 
-    /// A warning about a valid setting that may overstate or prevent destruction.
+    /// A warning about a valid setting that may prevent destruction.
     pub fn warning(&self) -> Option<&'static str> {
         let Self::Transit(options, _) = self else {
             return None;
         };
-        match options.retention_days {
-            None => Some(
-                "vault.retention_days is not set, so this node's shares do not count as destroyed unless \
-                 the key server stores nothing on disk; set it to the time for which the server retains a \
-                 deleted key",
-            ),
-            Some(0) => Some(
-                "vault.retention_days is 0, so receipts treat a deleted key as destroyed immediately; a key \
-                 server with integrated storage or backups retains copies of it",
-            ),
-            Some(_) => None,
-        }
+        options.retention_days.is_none().then_some(
+            "vault.retention_days is not set, so this node's shares do not count as destroyed unless \
+             the key server stores nothing on disk; set it to the time for which the server retains a \
+             deleted key",
+        )
     }
 }
 
@@ -260,10 +253,9 @@ site = "fr/par/par1"
     }
 
     #[test]
-    fn an_absent_or_zero_retention_is_warned_about() {
+    fn an_absent_retention_is_warned_about() {
         let warning = |line: &str| read(&format!("{TRANSIT}{line}")).expect("valid").warning();
         assert!(warning("").is_some_and(|text| text.contains("is not set")));
-        assert!(warning("retention_days = 0").is_some_and(|text| text.contains("is 0")));
         assert_eq!(warning("retention_days = 1"), None);
     }
 

@@ -23,6 +23,10 @@ const SOFTWARE: &[&str] = &[
     "swtpm",
 ];
 
+/// Likewise for devices whose library stores keys in files on the node, encrypted for the device. Destroying a key then
+/// only removes a file, and losing the node's disk loses it.
+const HOST_FILES: &[&str] = &["ncipher", "nshield"];
+
 /// Return codes of a token that does not support what a vault needs. After any other code, including a
 /// vendor's, a later call may succeed.
 const UNSUPPORTED: &[RvError] = &[
@@ -48,8 +52,10 @@ const WRONG_PIN: &[RvError] = &[
 pub(super) struct TokenFacts {
     /// Manufacturer, model and serial number.
     pub(super) description: String,
-    /// Whether the device itself performs the key operations and is not a known software token.
+    /// Whether the device itself performs the key operations and is not known to store keys in files.
     pub(super) is_hardware: bool,
+    /// Whether it is a device whose keys are files on this node.
+    pub(super) uses_host_files: bool,
 }
 
 /// What the token last reported about itself, or `None` if it has not been reached yet.
@@ -182,6 +188,7 @@ fn inspect(library: &Pkcs11, slot: TokenSlot) -> Result<TokenFacts, VaultError> 
     Ok(TokenFacts {
         description: format!("{maker}, {model}, serial number {}", info.serial_number()),
         is_hardware: is_hardware(maker, model, mechanism.hardware() || slot.hardware_slot()),
+        uses_host_files: is_among(HOST_FILES, maker, model),
     })
 }
 
@@ -204,10 +211,14 @@ fn find_token(library: &Pkcs11, label: &str) -> Result<TokenSlot, VaultError> {
     })
 }
 
-/// A token counts as hardware only if it reports so and is not a known software token.
+/// A token counts as hardware only if it reports so and is not known to store keys in files.
 fn is_hardware(maker: &str, model: &str, reports_hardware: bool) -> bool {
+    reports_hardware && !is_among(SOFTWARE, maker, model) && !is_among(HOST_FILES, maker, model)
+}
+
+fn is_among(names: &[&str], maker: &str, model: &str) -> bool {
     let description = format!("{maker} {model}").to_lowercase();
-    reports_hardware && !SOFTWARE.iter().any(|software| description.contains(software))
+    names.iter().any(|name| description.contains(name))
 }
 
 /// For `map_err`. The library's errors contain only codes and function names.
@@ -232,6 +243,7 @@ mod tests {
         assert!(!is_hardware("Example AG", "HSM 7", false));
         assert!(!is_hardware("SoftHSM project", "SoftHSM v2", true));
         assert!(!is_hardware("Kryoptic", "v1", true));
+        assert!(!is_hardware("nCipher Corp. Ltd", "", true));
     }
 
     #[test]

@@ -113,7 +113,18 @@ impl ErasableVault for Pkcs11Vault {
     }
 
     fn copy(&self, slot: Slot) -> Result<Option<Vec<u8>>, VaultError> {
-        self.vault.copy(slot)
+        let facts = self.facts.lock().unwrap_or_else(PoisonError::into_inner);
+        let uses_host_files = facts.as_ref().map(|facts| facts.uses_host_files);
+        drop(facts);
+        match uses_host_files {
+            None => Ok(None),
+            Some(false) => self.vault.copy(slot),
+            Some(true) => Err(VaultError::Token {
+                what: "copying the vault for backup.vault_copies",
+                problem: "the token stores its keys on this node's disk, so no copy would outlast that"
+                    .to_owned(),
+            }),
+        }
     }
 
     fn list(&self) -> Result<Vec<Slot>, VaultError> {

@@ -215,7 +215,7 @@ impl KeyBackend for ServerKeys {
     }
 
     fn is_volatile(&self) -> bool {
-        self.engine.client.storage_type().as_deref() == Some("inmem")
+        self.engine.client.storage_type().as_deref() == Some(super::VOLATILE_STORAGE)
     }
 }
 

@@ -21,6 +21,8 @@ use crate::wrapped::{LostVault, Retention, WrappedVault};
 use crate::{Destroyed, ErasableVault, Slot, VaultClass, VaultDescriptor, VaultError};
 
 const KIND: &str = "transit";
+/// The only type of storage that keeps no copy of a deleted key.
+const VOLATILE_STORAGE: &str = "inmem";
 const SECONDS_PER_DAY: u64 = 86_400;
 
 /// Selects the server that stores the keys.
@@ -89,19 +91,34 @@ impl TransitVault {
     }
 }
 
+impl TransitOptions {
+    /// Checks the settings against the server, if that responds.
+    pub fn check(&self) -> Result<(), VaultError> {
+        match self.retention_days {
+            Some(0) => connect(self).map(drop),
+            Some(_) | None => Ok(()),
+        }
+    }
+}
+
 fn connect(options: &TransitOptions) -> Result<ServerKeys, VaultError> {
     let client = Client::new(
         options.address.clone(),
         options.ca_file.as_deref(),
         options.token_file.clone(),
     )?;
+    if options.retention_days == Some(0) && client.storage_type().is_some_and(|it| it != VOLATILE_STORAGE) {
+        return Err(VaultError::KeepsDeletedKeys);
+    }
     Ok(ServerKeys::new(client, options.node))
 }
 
 fn retention(options: &TransitOptions, now: Box<dyn Fn() -> TimeMs + Send + Sync>) -> Retention {
     Retention {
+        // A period of 0 is true only of volatile storage, which the server must confirm at each deletion.
         period: options
             .retention_days
+            .filter(|days| *days > 0)
             .map(|days| Duration::from_secs(u64::from(days) * SECONDS_PER_DAY)),
         now,
     }
@@ -116,8 +133,10 @@ impl ErasableVault for TransitVault {
             id,
             counter,
             medium: match self.retention_days {
-                Some(days) => format!("transit engine, copies of deleted keys kept for {days} days"),
-                None => "transit engine, copies of deleted keys kept for an unknown time".to_owned(),
+                Some(days @ 1..) => format!("transit engine, copies of deleted keys kept for {days} days"),
+                Some(0) | None => {
+                    "transit engine, copies of deleted keys kept for an unknown time".to_owned()
+                }
             },
             unsafe_medium: None,
         }

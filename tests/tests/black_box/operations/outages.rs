@@ -17,13 +17,13 @@ use serde_json::Value;
 use super::key_servers::{ACTIVE, KeyServers, STANDBYS, policy_for_all_nodes};
 use super::vaults::openbao::OpenBao;
 use crate::erasure::{
-    TENANT, URGENT_REKEYS_ONLY, assert_erased, assert_intact, create_chat, erase, subject, until_full_grade,
+    TENANT, URGENT_REKEYS_ONLY, assert_erased, assert_intact, create_chat, erase, subject,
     until_shared_among, wait_for,
 };
 
 fn vault_table(address: &str, token_file: &Path) -> String {
     format!(
-        "[vault]\nkind = \"transit\"\naddress = \"{address}\"\ntoken_file = \"{}\"\nretention_days = 0\n",
+        "[vault]\nkind = \"transit\"\naddress = \"{address}\"\ntoken_file = \"{}\"\nretention_days = 1\n",
         token_file.display()
     )
 }
@@ -50,20 +50,22 @@ async fn fail_over(standby_reads: bool) {
         .request(active, "GET", "transit/keys?list=true", &Value::Null)
         .await;
     let erasure = erase(&client, subject("anna", true)).await;
-    wait_for(&client, &erasure.id, ErasureState::Destroyed).await;
-    until_full_grade(&client, &erasure.id).await;
+    // The servers' storage keeps deleted keys, so it gets no further today.
+    wait_for(&client, &erasure.id, ErasureState::Rekeyed).await;
+    until_shared_among(&cluster, &[1, 2, 3]).await;
 
     assert_eq!(cluster.alive(), [1, 2, 3]);
     assert_erased(&client, &anna).await;
     assert_intact(&client, &bert).await;
-    let after = servers
-        .request(active, "GET", "transit/keys?list=true", &Value::Null)
-        .await;
-    let after = after["data"]["keys"].as_array().unwrap();
-    for key in before["data"]["keys"].as_array().unwrap() {
-        let is_marker = key.as_str().unwrap().contains("marker");
-        assert!(is_marker || !after.contains(key), "{key} is not deleted");
-    }
+    until_true("the earlier keys are deleted", async || {
+        let after = servers
+            .request(active, "GET", "transit/keys?list=true", &Value::Null)
+            .await;
+        let after = after["data"]["keys"].as_array().unwrap();
+        let is_done = |key: &Value| key.as_str().unwrap().contains("marker") || !after.contains(key);
+        before["data"]["keys"].as_array().unwrap().iter().all(is_done)
+    })
+    .await;
     for node in cluster.nodes() {
         let log = cluster.log(node);
         assert!(
@@ -102,6 +104,12 @@ async fn integrated_storage_without_a_retention_period_destroys_nothing() {
     vault.put(slot, &SecretBytes::new(vec![7; 32])).unwrap();
     assert_matches!(vault.destroy(slot), Ok(Destroyed::Pending { .. }));
     assert_eq!(vault.list().unwrap(), [slot]);
+
+    let claimed = TransitOptions {
+        retention_days: Some(0),
+        ..options
+    };
+    assert_matches!(claimed.check(), Err(eunoe_vault::VaultError::KeepsDeletedKeys));
 }
 
 /// Returns the address of a proxy for `server` that closes its first `failures` connections.
