@@ -309,7 +309,7 @@ const choose = (page: Page, label: string, name: string) =>
 /** Expects a title, and the output or the failure of `eunoe verify` with these arguments. */
 async function expectVerdict(page: Page, title: string, ...args: string[]) {
   await expect(page.getByRole("status").getByRole("heading")).toHaveText(title);
-  // The page accepts every class of vault, and states it.
+  // The page shows a test vault in its title instead of refusing it.
   const strength = args[0] === "receipt" ? ["--min-strength", "test"] : [];
   const { status, stdout, stderr } = run("verify", ...args, ...strength, "--policy", file("policy"));
   expect(status, stderr).toBe(title === "Not valid" ? 3 : 0);
@@ -323,7 +323,7 @@ test("a receipt gets the verdicts of the command line, offline", async ({ page, 
   await choose(page, "Receipt or residency report", "receipt");
   await expect(page.getByRole("status")).toContainText("Choose the policy.");
   await choose(page, "Verification policy", "policy");
-  await expectVerdict(page, "Valid receipt", "receipt", file("receipt"));
+  await expectVerdict(page, "Test receipt", "receipt", file("receipt"));
   const verdict = page.getByRole("region", { name: "Verdict" });
   await expect(verdict).toContainText(/It does not prove.*whose data was erased/);
   await expect(verdict).toContainText(createHash("sha256").update(readFileSync(file("policy"))).digest("hex"));
@@ -332,7 +332,7 @@ test("a receipt gets the verdicts of the command line, offline", async ({ page, 
   await choose(page, "Nonce", "nonce");
   await choose(page, "Annex", "issued.annex");
   const all = ["receipt", file("issued"), "--ticket", file("ticket"), "--nonce", file("nonce")];
-  await expectVerdict(page, "Valid receipt", ...all);
+  await expectVerdict(page, "Test receipt", ...all);
   await expect(verdict).toContainText(/Recipients are pending: newsletter.*What it proves.*"anna"/);
   await audit(page, "console-verify-receipt");
   await page.getByLabel("no recipient is pending").check();
@@ -344,7 +344,7 @@ test("a receipt gets the verdicts of the command line, offline", async ({ page, 
   const receipt = readFileSync(file("receipt"), "utf8");
   const at = receipt.indexOf('"entry":"') + 40;
   for (const [name, title, content] of [
-    ["windows", "Valid receipt", Buffer.from(`\ufeff${receipt}\r\n`, "utf16le")],
+    ["windows", "Test receipt", Buffer.from(`\ufeff${receipt}\r\n`, "utf16le")],
     ["empty", "Not valid", ""],
     ["html", "Not valid", JSON.stringify({ [HTML]: 1 })],
     ["changed", "Not valid", receipt.slice(0, at) + (receipt[at] === "A" ? "B" : "A") + receipt.slice(at + 1)],

@@ -62,7 +62,7 @@ async function verifyInConsole(stack: Stack, page: Page, receipt: Saved, ticket:
   await choose(page, "Verification policy", { name: "policy", buffer: await readFile(stack.policy) });
   await page.getByText("Further checks").click();
   await choose(page, "Ticket", ticket);
-  await expect(page.getByRole("heading", { name: "Valid receipt" })).toBeVisible();
+  await expect(page.getByRole("heading", { name: "Test receipt" })).toBeVisible();
 
   // The file stays well-formed, so only the proof can reveal the change.
   const changed = Buffer.from(receipt.buffer);
@@ -71,7 +71,7 @@ async function verifyInConsole(stack: Stack, page: Page, receipt: Saved, ticket:
   changed[at] = changed[at] === 0x30 ? 0x31 : 0x30;
   await choose(page, "Receipt or residency report", { ...receipt, buffer: changed });
   await expect(page.getByRole("heading", { name: "Not valid" })).toBeVisible();
-  await expect(page.getByRole("heading", { name: "Valid receipt" })).toBeHidden();
+  await expect(page.getByRole("heading", { name: "Test receipt" })).toBeHidden();
 }
 
 test("a chat survives its leader, is downloaded and erased, and its receipt verifies", async ({

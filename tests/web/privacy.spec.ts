@@ -76,7 +76,7 @@ test("a person reads, exports, withdraws, objects, erases and verifies", async (
   await follow(link(page, "Verify the receipt yourself"));
   await page.getByLabel("Receipt or residency report").setInputFiles(office.file(receipt.name));
   await page.getByLabel("Verification policy", { exact: true }).setInputFiles(office.file("policy"));
-  await expect(page.getByRole("status").getByRole("heading")).toHaveText("Valid receipt");
+  await expect(page.getByRole("status").getByRole("heading")).toHaveText("Test receipt");
   await inspect(page, "privacy-verify");
 });
 

@@ -13,7 +13,7 @@ use crate::unproved::Unproved;
 /// What the page shows. `verifier.js` declares the same fields.
 #[derive(Default)]
 pub(crate) struct Statement {
-    /// `valid`, `on-evidence`, `invalid` or `unusable`, like the exit codes 0, 4, 3 and 2.
+    /// `valid`, `on-evidence`, `invalid` or `unusable`, like the exit codes 0, 4, 3 and 2, or `test-vault`.
     status: &'static str,
     title: &'static str,
     summary: String,
@@ -49,6 +49,7 @@ impl Statement {
     pub(crate) fn of_receipt(verified: &VerifiedReceipt, policy: &Policy) -> Self {
         let verdict = &verified.verdict;
         let (status, title) = match verdict.facts.grade {
+            _ if verdict.facts.strength == VaultClass::Test => ("test-vault", "Test receipt"),
             Grade::Full | Grade::Threshold => ("valid", "Valid receipt"),
             Grade::Evidence => ("on-evidence", "Valid only on the operator's evidence"),
         };
