@@ -91,6 +91,13 @@ pub async fn run(global: &Global, arguments: ConsoleArgs) -> Result<(), Failure>
     if let Some(tenant) = &global.tenant {
         TenantId::new(tenant).map_err(|error| Failure::usage(format!("--tenant: {error}")))?;
     }
+    if !arguments.listen.ip().is_loopback() && arguments.tls_cert.is_none() && arguments.public_url.is_none()
+    {
+        return Err(Failure::usage(
+            "secrets and personal data would cross the network unencrypted: give --tls-cert, or the --public-url of a \
+             proxy that has TLS, or listen on loopback and use an SSH tunnel",
+        ));
+    }
     let policy = arguments.policy.as_deref().map(read_policy).transpose()?;
     let mut signals = StopSignals::new()?;
     let cannot_listen = |error| Failure::io(&format!("listen on {}", arguments.listen), &error);
@@ -107,13 +114,6 @@ pub async fn run(global: &Global, arguments: ConsoleArgs) -> Result<(), Failure>
         .map(|provider| SignIn::new(provider, has_tls));
     if sign_in.is_some() {
         gate.remove_key();
-    }
-    if !address.ip().is_loopback() && tls_files.is_none() {
-        output::warn(
-            global.output,
-            "the console speaks plain HTTP, so its secrets and personal data cross the network unencrypted; give \
-             --tls-cert, or prefer loopback and an SSH tunnel",
-        );
     }
     let url = gate.url();
     let console = Arc::new(Console {

@@ -11,7 +11,7 @@ use crate::problem::Problem;
 use crate::widgets::{Tone, prose};
 
 /// The checks whose warnings are advice on the set-up. Any other warning is about how the cluster runs now.
-const ADVICE: [&str; 4] = ["vaults", "receipts", "recommended", "version"];
+const ADVICE: [&str; 3] = ["vaults", "receipts", "version"];
 /// The findings that are listed. The overview has all.
 const LISTED_MAX: usize = 4;
 
