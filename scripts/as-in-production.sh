@@ -5,6 +5,6 @@
 set -euo pipefail
 for argument in "$@"; do
     # The configuration that `eunoe dev` wrote.
-    [ ! -f "$argument" ] || sed -i 's/^development = true$/development = false/' "$argument"
+    [ ! -f "$argument" ] || sed -i 's/^development = true$/no_backup = true/' "$argument"
 done
 exec "${EUNOE_PRODUCTION_EUNOED:?must name the eunoed to run}" "$@"

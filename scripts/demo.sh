@@ -256,9 +256,9 @@ log "erasure: anna is erased, with her consent records: $(json 'd["status"]' <"$
 eunoe audit policy -o "$dir/policy"
 eunoe dev stop --dir "$dir" >/dev/null
 log "stopped all nodes"
-eunoe verify receipt "$dir/receipt" --policy "$dir/policy" --ticket "$dir/ticket" >"$dir/verdict.json"
+eunoe verify receipt "$dir/receipt" --policy "$dir/policy" --ticket "$dir/ticket" --min-strength test >"$dir/verdict.json"
 verdict='"{kind} key destroyed ({grade}), signed by nodes {attested}, log signed by {cosigners}".format(**d)'
 log "the receipt ($(wc -c <"$dir/receipt") bytes) verifies offline: $(json "$verdict" <"$dir/verdict.json")"
-eunoe verify receipt "$dir/anna.receipt" --policy "$dir/policy" --ticket "$dir/anna.ticket" >"$dir/verdict.json"
+eunoe verify receipt "$dir/anna.receipt" --policy "$dir/policy" --ticket "$dir/anna.ticket" --min-strength test >"$dir/verdict.json"
 log "anna's receipt verifies offline: $(json "$verdict" <"$dir/verdict.json")"
 log "done"

@@ -14,7 +14,7 @@ tail -n 1 "$work/output" | grep -qF 'Guten Tag!'
 
 # With a witness, which the page only links to, the cluster has nothing left to warn about.
 export EUNOE_CONTEXT="$PWD/cluster/clients/operator/context.toml"
-eunoe setup client cluster --role auditor
+eunoe setup client cluster --role auditor --tenant '*'
 eunoe audit policy -o policy --context cluster/clients/auditor/context.toml
 eunoe --output json witness --dir witness --name witness.example/w1 --listen 127.0.0.1:7480 \
     --log "$(sed -n 's/^log \([^ ]*\).*/\1/p' policy)" >witness.json &

@@ -54,7 +54,7 @@ restore() {
     bash -c "${step[8]}"
 }
 
-eunoe setup cluster my-cluster 10.0.0.1=de/fra/fra1 10.0.0.2=nl/ams/ams1 10.0.0.3=fr/par/par1
+eunoe setup cluster my-cluster --no-backup 10.0.0.1=de/fra/fra1 10.0.0.2=nl/ams/ams1 10.0.0.3=fr/par/par1
 eunoe setup client my-cluster --role platform --tenant acme
 for id in 1 2 3; do
     printf '\n[backup]\nsite = "at/vie/vie9"\ninterval_s = 5\ndirectory = "/mnt/backup/eunoe"\n' \

@@ -33,7 +33,7 @@ check() { # check PREFIX
 
 (cd "$dist" && sha256sum --check --quiet SHA256SUMS)
 scripts/tools/helm.sh template chats "$dist"/*.tgz --set-json 'nodes=[{"id": 1, "site": "de/fra/fra1"}]' \
-    --set prometheus.enabled=true,grafana.enabled=true >"$work/rendered"
+    --set prometheus.enabled=true,grafana.enabled=true,storage.retained=true,backup.none=true >"$work/rendered"
 grep -q 'alert: EunoeNodeDown' "$work/rendered"
 grep -qF "image: \"${EUNOE_IMAGE:-eunoe}:" "$work/rendered"
 cd "$work"

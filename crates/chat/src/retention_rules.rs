@@ -60,6 +60,25 @@ impl RetentionService {
         self.put_rule(tenant, new).await
     }
 
+    /// Returns the period for closed conversations of a rule that states none. A first rule gets the default, but closing
+    /// must not cut short the period that it states for messages.
+    #[boxed]
+    pub async fn closed_days(&self, tenant: &TenantId, new: &NewRetention) -> ApiResult<Option<u32>> {
+        let tenant = self.context.tenant(tenant).await?.key().kid();
+        let rules = self.retention_rules(&tenant).await?;
+        let stored = rules
+            .iter()
+            .find(|view| view.version > 0 && view.rule.name == new.name);
+        Ok(match stored {
+            Some(view) => view.rule.periods.closed_days,
+            None => Some(
+                new.periods
+                    .message_days
+                    .max(eunoe_types::limits::RETENTION_DAYS_DEFAULT),
+            ),
+        })
+    }
+
     /// Like [`put_retention`](Self::put_retention), for a tenant's key.
     pub async fn put_rule(&self, tenant: Kid, new: NewRetention) -> ApiResult<RetentionView> {
         let control = self.context.groups.control();

@@ -201,7 +201,11 @@ pub fn node_identity(id: u64, site: &str) -> String {
 
 /// Returns the path of a client's SPIFFE id. Without a tenant, it covers all tenants.
 pub fn client_identity(role: Role, tenant: Option<&str>, recipient: Option<&str>) -> Result<String, Failure> {
-    if let Some(tenant) = tenant {
+    // An operator reads no content, and administers the cluster only with this scope.
+    let tenant = tenant.or((role == Role::Operator).then_some("*"));
+    let tenant =
+        tenant.ok_or_else(|| Failure::usage("--tenant is missing: name a tenant, or '*' for all"))?;
+    if tenant != "*" {
         TenantId::new(tenant).map_err(|error| Failure::usage(format!("--tenant: {error}")))?;
     }
     if (role == Role::Recipient) != recipient.is_some() {
@@ -210,7 +214,7 @@ pub fn client_identity(role: Role, tenant: Option<&str>, recipient: Option<&str>
         ));
     }
     let suffix = recipient.map(|name| format!("/name/{name}")).unwrap_or_default();
-    Ok(format!("tenant/{}/role/{role}{suffix}", tenant.unwrap_or("*")))
+    Ok(format!("tenant/{tenant}/role/{role}{suffix}"))
 }
 
 /// Generates a private key. It names the curve, because the library's default differs between its releases.

@@ -254,6 +254,11 @@ pub async fn operator_client(global: &Global, timeout: Option<Duration>) -> Resu
     Ok(Client::connect(context).await?)
 }
 
+/// Connects as a DPO, for no particular tenant.
+pub async fn dpo_client(global: &Global) -> Result<Client, Failure> {
+    Ok(Client::connect(load(global, Role::Dpo)?).await?)
+}
+
 /// Connects as an auditor.
 pub async fn auditor_client(global: &Global) -> Result<Client, Failure> {
     Ok(Client::connect(load(global, Role::Auditor)?).await?)

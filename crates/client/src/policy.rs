@@ -2,8 +2,8 @@
 
 use eunoe_proto::policy::policy_service_client::PolicyServiceClient;
 use eunoe_proto::policy::{
-    ListRetentionsRequest, ListTenantsRequest, ListUsageRequest, ListUsageResponse, PutRetentionRequest,
-    Retention, SetQuotaRequest, Usage,
+    GetProcessingPolicyRequest, ListRetentionsRequest, ListTenantsRequest, ListUsageRequest,
+    ListUsageResponse, PutRetentionRequest, Retention, SetQuotaRequest, Usage,
 };
 
 use crate::channels::Connection;
@@ -50,6 +50,21 @@ impl<'a> Policies<'a> {
                 return Ok(tenants);
             }
         }
+    }
+
+    /// Returns those of them that have no processing policy (role dpo, auditor or platform).
+    pub async fn tenants_without_policy(&self) -> Result<Vec<String>, ClientError> {
+        let mut lacking = Vec::new();
+        for tenant in self.tenants().await? {
+            let request = GetProcessingPolicyRequest {
+                tenant: tenant.clone(),
+                ..Default::default()
+            };
+            let rpc = |channel, request| async move { stub(channel).get_processing_policy(request).await };
+            let response = self.client.call(Repeat::Safe, request, rpc).await?;
+            lacking.extend(response.policy.is_none().then_some(tenant));
+        }
+        Ok(lacking)
     }
 
     /// Returns what those tenants store, sorted by name (role operator or platform). `measure` starts a measurement,

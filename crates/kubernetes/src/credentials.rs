@@ -19,7 +19,7 @@ const BUNDLE: &str = "trust.crt";
 /// A client, including the operator.
 pub(super) struct Client {
     pub(super) secret: String,
-    role: Role,
+    pub(super) role: Role,
     /// The path of its SPIFFE id.
     identity: String,
     pub(super) key_generation: u32,

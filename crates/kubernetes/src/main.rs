@@ -12,6 +12,7 @@ mod manager;
 mod membership;
 mod plan;
 mod pod_files;
+mod policies;
 mod pruning;
 mod record;
 mod release;

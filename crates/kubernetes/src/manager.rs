@@ -67,7 +67,12 @@ impl Manager {
     pub(super) async fn operator(&self, ids: &[u64]) -> Result<Client, Failure> {
         let name = self.release.operator_secret.as_deref();
         let name = name.ok_or_else(|| Failure::usage("automation.operatorSecret is not set"))?;
-        let identity = Secret::require(&self.api, name).await?.identity()?;
+        self.client(name, ids).await
+    }
+
+    /// Connects to these nodes with the certificate in a Secret.
+    pub(super) async fn client(&self, secret: &str, ids: &[u64]) -> Result<Client, Failure> {
+        let identity = Secret::require(&self.api, secret).await?.identity()?;
         let pem = |text: String| Pem::Bytes(text.into_bytes());
         let endpoints = ids.iter().map(|id| self.release.address(*id, CLIENT_PORT));
         let trusted = match self.release.trust_bundle.as_str() {

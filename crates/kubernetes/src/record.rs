@@ -19,6 +19,8 @@ pub(super) struct Record {
     pub(super) repeats_bootstrap: bool,
     /// Whether members have keys that the cluster has not recorded yet, because their former ones are lost.
     pub(super) has_unrecorded_keys: bool,
+    /// Whether the last rollout gave the nodes a configuration that requires a processing policy.
+    pub(super) requires_policy: bool,
     /// The nodes that take no part in the bootstrap, because it has enough voters.
     pub(super) joining: BTreeSet<u64>,
     pub(super) nodes: BTreeMap<u64, Node>,

@@ -34,6 +34,8 @@ pub(super) struct Release {
     /// The Secret with an operator's certificate. Without one, the user changes the membership.
     pub(super) operator_secret: Option<String>,
     pub(super) operator_key_generation: u32,
+    /// Whether the nodes refuse a tenant without a processing policy.
+    pub(super) requires_policy: bool,
     /// The authorities that nodes and clients trust, in PEM. If it is empty, they trust their Secrets' `ca.crt`.
     pub(super) trust_bundle: String,
     pub(super) replicas: Option<Replicas>,

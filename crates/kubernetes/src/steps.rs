@@ -13,8 +13,8 @@ use super::manager::Manager;
 use super::wait::{self, Poll};
 use super::workloads::{self, Workloads};
 use super::{
-    credentials, health, key_change, leader_site, membership, plan, pruning, removal, replicas, retained,
-    rollout, volumes,
+    credentials, health, key_change, leader_site, membership, plan, policies, pruning, removal, replicas,
+    retained, rollout, volumes,
 };
 
 /// Changes no running node, except that it renews certificates that are due.
@@ -57,6 +57,7 @@ pub(super) async fn prepare(mut manager: Manager) -> Result<(), Failure> {
         manager.record.joining = plan::joining(&manager.release);
     }
     credentials::provide(&mut manager).await?;
+    policies::check(&manager, &workloads::ready(&manager, &workloads)).await?;
     if is_recovery {
         retained::start(&mut manager);
     }
@@ -129,6 +130,7 @@ pub(super) async fn finish(mut manager: Manager) -> Result<(), Failure> {
         .record
         .trust_bundle
         .clone_from(&manager.release.trust_bundle);
+    manager.record.requires_policy = manager.release.requires_policy;
     manager.save().await?;
     if manager.release.operator_secret.is_some() {
         let client = manager.operator(&members).await?;

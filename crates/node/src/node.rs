@@ -298,9 +298,7 @@ impl Node {
         shared.spawn(report::report_destination(Arc::clone(shared)));
         shared.spawn(drain::step_down_while_suspended(Arc::clone(shared)));
         shared.spawn(balancer::balance(Arc::clone(shared)));
-        if shared.config.recommended {
-            shared.spawn(crate::recommended::apply(Arc::clone(shared)));
-        }
+        shared.spawn(crate::recommended::apply(Arc::clone(shared)));
         shared.spawn(split::follow_table(Arc::clone(shared)));
         shared.spawn(resume::resume_changes(Arc::clone(shared)));
         shared.spawn(verify::verify_attempts(Arc::clone(shared)));

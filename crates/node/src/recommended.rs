@@ -1,4 +1,5 @@
-//! The replicated settings that `recommended = true` turns on. The control group's leader sets each of them once.
+//! The replicated settings that the control group's leader sets once: the default brake, and with `recommended = true`
+//! the replica table.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,22 +15,23 @@ use crate::replicas::operator::set_replicas;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// Runs until both settings exist, or the node stops.
+/// Runs until the settings exist, or the node stops.
 pub(crate) async fn apply(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     while let Ok(groups) = shared.groups() {
         let control = groups.control();
-        let has_brake = control.with_view(control::is_brake_decided)??;
-        let has_table = groups.table().is_some();
-        if has_brake && has_table {
+        let lacks_brake =
+            shared.config.erasure.default_brake && !control.with_view(control::is_brake_decided)??;
+        let lacks_table = shared.config.recommended && groups.table().is_none();
+        if !lacks_brake && !lacks_table {
             break;
         }
         let leadership = control.leadership();
-        if leadership.is_leader && !has_brake {
+        if leadership.is_leader && lacks_brake {
             log_delay("the brake", set_brake(&groups).await);
         }
         // A restore starts with one voter, and adds the others later.
         let replicas = usize::from(ReplicaSettings::default().replicas);
-        if leadership.is_leader && !has_table && leadership.members.voters.len() >= replicas {
+        if leadership.is_leader && lacks_table && leadership.members.voters.len() >= replicas {
             log_delay(
                 "the replica table",
                 set_replicas(&shared, |settings| settings).await,

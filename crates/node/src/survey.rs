@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use eunoe_boxed::boxed;
 use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::env;
 use eunoe_cluster::groups::Groups;
 use eunoe_cluster::peer::outcome::PeerState;
 use eunoe_core::StateView;
@@ -75,7 +76,20 @@ pub async fn current_facts(shared: &NodeContext, rollbacks: &Rollbacks) -> Resul
 /// Asks the responding nodes for their replicas, and combines that with the control group's state.
 #[boxed]
 pub async fn facts(shared: &NodeContext, groups: &Groups, nodes: &[Probed]) -> Result<Facts, Fault> {
-    let states = Vec::from_iter(nodes.iter().filter_map(|(_, state)| state.as_ref()));
+    // A node with an expired certificate lives on its open connections. A restarted peer would refuse it.
+    let is_certified = |state: &&PeerState| {
+        let left = state
+            .trust
+            .as_ref()
+            .and_then(|it| it.chain_seconds_left(env::now()));
+        left.is_none_or(|seconds| seconds > 0)
+    };
+    let states = Vec::from_iter(
+        nodes
+            .iter()
+            .filter_map(|(_, state)| state.as_ref())
+            .filter(is_certified),
+    );
     let roots = groups.control().with_view(|view| roots(view, &states))??;
     let settings = groups.table().map(|table| table.settings).unwrap_or_default();
     let members = nodes.iter().filter(|(row, _)| row.state.is_admitted());

@@ -148,8 +148,14 @@ pub fn stop_obstacles(facts: &Facts, nodes: &NodeSet) -> Vec<String> {
             continue;
         }
         let (lack, absence) = match quorum.part {
-            Part::Group(_) => ("no quorum", "unreachable, suspended or behind"),
-            Part::Root | Part::ExportedRoot => ("too few shares", "unreachable or without a share"),
+            Part::Group(_) => (
+                "no quorum",
+                "unreachable, suspended, behind or without a valid certificate",
+            ),
+            Part::Root | Part::ExportedRoot => (
+                "too few shares",
+                "unreachable, or without a share or a valid certificate",
+            ),
         };
         let absent = match &quorum.members() - &before.available {
             absent if absent.is_empty() => String::new(),
@@ -292,7 +298,8 @@ mod tests {
         assert_eq!(
             stop_obstacles(&facts, &set(&[1])),
             [
-                "group 1 would have no quorum, with 1 of its nodes (1, 2, 3); already unreachable, suspended or behind: 3"
+                "group 1 would have no quorum, with 1 of its nodes (1, 2, 3); already unreachable, suspended, behind or \
+                 without a valid certificate: 3"
             ]
         );
     }

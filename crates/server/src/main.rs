@@ -125,10 +125,11 @@ fn check_config(path: &Path) -> Outcome {
     if let Some(backup) = &config.backup {
         backup.check_key_files()?;
     }
+    if let eunoe_cluster::config::VaultConfig::Transit(options, _) = &config.vault {
+        options.check()?;
+    }
     let warnings = tls::ignored_in_files(&config).into_iter();
-    let warnings = warnings
-        .chain(issuers.iter().flat_map(Issuer::warnings))
-        .chain(config.grant_warnings());
+    let warnings = warnings.chain(issuers.iter().flat_map(Issuer::warnings));
     for warning in warnings.chain(config.vault.warning().map(String::from)) {
         eprintln!("eunoed: warning: {warning}");
     }

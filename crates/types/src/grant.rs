@@ -91,6 +91,31 @@ impl fmt::Display for Grant {
     }
 }
 
+/// The people whom an issuer's tokens can act as.
+pub struct IssuedPeople<'a> {
+    /// Its roles and tenants.
+    pub grant: &'a Grant,
+    /// How each of its subjects starts.
+    pub subject_prefix: &'a str,
+    /// Whether a subject means the same person in all issuers that say so.
+    pub shared_references: bool,
+}
+
+impl IssuedPeople<'_> {
+    /// Whether a user of each issuer could get the same reference, and so read the other's conversations.
+    pub fn confuses(&self, other: &Self) -> bool {
+        let has_people = |it: &Self| it.grant.has_role(Role::Subject) || it.grant.has_role(Role::Agent);
+        let shares_tenant = match (self.grant.tenants(), other.grant.tenants()) {
+            (Some(own), Some(others)) => !own.is_disjoint(others),
+            (None, _) | (_, None) => true,
+        };
+        let overlaps = self.subject_prefix.starts_with(other.subject_prefix)
+            || other.subject_prefix.starts_with(self.subject_prefix);
+        let is_intended = self.shared_references && other.shared_references;
+        has_people(self) && has_people(other) && shares_tenant && overlaps && !is_intended
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -26,7 +26,7 @@ pub mod words;
 
 pub use codec::{DecodeError, Decoder, Encoder};
 pub use error::{ErrorCode, Fault, Outcome, Retry};
-pub use grant::{Grant, GrantError};
+pub use grant::{Grant, GrantError, IssuedPeople};
 pub use ids::{
     AttachmentId, BootId, CaseId, ConversationId, ErasureId, GroupId, HoldId, Incarnation, Kid, MessageId,
     NodeId, Realm, RequesterMac, Seq, TenantId, TenantIdError, VirtualShard,

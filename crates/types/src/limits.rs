@@ -122,3 +122,8 @@ pub const ANNOTATIONS_READ_MAX: usize = 256;
 pub const REPLIES_COUNTED_MAX: usize = 1_000;
 /// Maximum revoked keys of a realm, and maximum subjects whose tokens are revoked at the same time.
 pub const REVOCATIONS_MAX: u64 = 10_000;
+
+/// Days for which a token may last, unless its issuer's settings state otherwise.
+pub const TOKEN_DAYS_DEFAULT: u32 = 90;
+/// The most that those settings can state.
+pub const TOKEN_DAYS_MAX: u32 = 3_650;

@@ -1,13 +1,13 @@
 //! Fetches what both a command and a page of the console show.
 
-use eunoe_cli_common::context::{operator_client, tenant_client_as};
+use eunoe_cli_common::context::{dpo_client, operator_client, tenant_client_as};
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::json::millis;
 use eunoe_cli_common::options::Global;
 use eunoe_client::Client;
 use eunoe_client::accountability_types::{
     Breach, CheckTenantRequest, Finding, GetRecordOfProcessingRequest, ListBreachesRequest,
-    RecordOfProcessing,
+    RecordOfProcessing, Severity,
 };
 use eunoe_client::types::{FindSubjectsRequest, FindSubjectsResponse, FoundSubject};
 use eunoe_types::Role;
@@ -16,6 +16,39 @@ use eunoe_types::Role;
 pub async fn check_tenant(global: &Global) -> Result<Vec<Finding>, Failure> {
     let client = tenant_client_as(global, Role::Dpo).await?;
     Ok(client.check_tenant(CheckTenantRequest::default()).await?.findings)
+}
+
+/// Names the caller's tenants that have no processing policy. The nodes refuse those by default.
+pub async fn check_policies(global: &Global) -> Result<Vec<Finding>, Failure> {
+    let lacking = dpo_client(global)
+        .await?
+        .policies()
+        .tenants_without_policy()
+        .await?;
+    let finding = |severity: Severity, message, fix: &str| Finding {
+        check: "policy".to_owned(),
+        severity: severity.into(),
+        message,
+        fix: fix.to_owned(),
+        article: String::new(),
+    };
+    let fix = "Create one with `eunoe policy init`, and apply it. Until then, nodes refuse the tenant unless they have \
+               `limits.require_policy = false`.";
+    let lacks = |tenant| {
+        finding(
+            Severity::Failure,
+            format!("The tenant {tenant} has no processing policy."),
+            fix,
+        )
+    };
+    Ok(match lacking.is_empty() {
+        true => vec![finding(
+            Severity::Ok,
+            "Every tenant of this credential has a processing policy.".to_owned(),
+            "",
+        )],
+        false => lacking.into_iter().map(lacks).collect(),
+    })
 }
 
 /// Checks the cluster's health.

@@ -32,6 +32,7 @@ pub(crate) async fn put(cluster: &Cluster, class: &str, message_days: u32, close
         retention_class: class.to_owned(),
         message_days,
         closed_days,
+        keep_closed: closed_days.is_none(),
         ..Default::default()
     };
     assert_eq!(dpo.policies().put_retention(rule).await.unwrap().version, 1);

@@ -35,6 +35,8 @@ pub(crate) struct Setup {
     pub(crate) nodes: u64,
     /// Extra arguments for `eunoe dev`.
     pub(crate) arguments: &'static [&'static str],
+    /// Whether the nodes lack the exemptions of `eunoe dev`.
+    pub(crate) protected: bool,
     /// Lines of the `[limits]` table of every node's configuration.
     pub(crate) limits: &'static str,
 }
@@ -45,6 +47,7 @@ impl Default for Setup {
         Self {
             nodes: 3,
             arguments: URGENT_REKEYS_ONLY,
+            protected: false,
             limits: "",
         }
     }
@@ -68,11 +71,18 @@ impl Setup {
         eunoe.prepare_cluster(&words).unwrap();
         let config = |node| {
             let written = fs::read_to_string(config_file(Path::new("."), node)).unwrap();
-            Config::parse(&format!("{written}\n[limits]\n{}", self.limits)).unwrap()
+            // `[limits]` is the file's last table.
+            let kept = written
+                .lines()
+                .filter(|line| !self.protected || !EXEMPTIONS.contains(line));
+            let kept = Vec::from_iter(kept).join("\n");
+            Config::parse(&format!("{kept}\n{}", self.limits)).unwrap()
         };
         (1..=self.nodes).map(config).collect()
     }
 }
+
+const EXEMPTIONS: [&str; 2] = ["require_policy = false", "default_brake = false"];
 
 fn config_file(dir: &Path, node: u64) -> PathBuf {
     dir.join(format!("conf/node-{node}.toml"))

@@ -41,7 +41,6 @@ pub use create::NewConversation;
 pub use eunoe_core::data::MessageRef;
 pub use origin::{OriginFile, is_erased_origin};
 pub use own_writes::OwnWriter;
-pub use own_writes::agent::NamedAgent;
 pub use read::{MessagePage, PageRequest, PageStart};
 pub use revision::edit::{EditAck, EditInput};
 pub use revision::redact::RedactionAck;

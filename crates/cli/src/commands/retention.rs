@@ -20,16 +20,28 @@ pub(crate) enum RetentionCommand {
         /// Days to keep messages after the day on which they were written
         #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u32).range(1..=i64::from(limits::RETENTION_DAYS_MAX)))]
         messages: u32,
-        /// Days after which a closed conversation is erased, 0 for immediately; if omitted, the conversation
-        /// remains and only its messages expire
-        #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u32).range(..=i64::from(limits::RETENTION_DAYS_MAX)))]
-        closed: Option<u32>,
+        /// Days after which a closed conversation is erased: 0 for immediately, or "never", so that only its messages
+        /// expire [default: the class's period, and at first 365 or --messages, whichever is more]
+        #[arg(long, value_name = "DAYS", value_parser = closed)]
+        closed: Option<Closed>,
         /// Apply only if this is the latest version of the rule; 0 if there is no rule yet
         #[arg(long, value_name = "VERSION")]
         after: Option<u32>,
     },
     /// List all classes with their rules
     List,
+}
+
+/// The days for which a closed conversation stays, if they ever end.
+#[derive(Clone, Copy)]
+pub(crate) struct Closed(Option<u32>);
+
+fn closed(text: &str) -> Result<Closed, String> {
+    match text.parse() {
+        Ok(days @ ..=limits::RETENTION_DAYS_MAX) => Ok(Closed(Some(days))),
+        _ if text == "never" => Ok(Closed(None)),
+        _ => Err(format!("expected 0 to {}, or never", limits::RETENTION_DAYS_MAX)),
+    }
 }
 
 /// Runs the subcommand.
@@ -45,7 +57,8 @@ pub(crate) async fn run(global: &Global, command: RetentionCommand) -> Result<()
             let request = PutRetentionRequest {
                 retention_class: class,
                 message_days: messages,
-                closed_days: closed,
+                closed_days: closed.and_then(|closed| closed.0),
+                keep_closed: closed.is_some_and(|closed| closed.0.is_none()),
                 after_version: after,
                 ..Default::default()
             };

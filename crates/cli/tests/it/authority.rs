@@ -30,7 +30,7 @@ struct Setup(TempDir);
 impl Setup {
     fn new() -> Self {
         let setup = Self(tempfile::tempdir().unwrap());
-        setup.succeeds("cluster c 127.0.0.1=de/fra/fra1 127.0.0.2=nl/ams/ams1");
+        setup.succeeds("cluster c --no-backup 127.0.0.1=de/fra/fra1 127.0.0.2=nl/ams/ams1");
         for id in [1, 2] {
             fs::remove_file(setup.path(&format!("node-{id}/node.key"))).unwrap();
         }
@@ -154,7 +154,7 @@ fn an_authority_that_ends_is_reported_and_renewed_for_its_certificates() {
         "renew c",
         "renew c --client operator",
         "renew c --new-key 1",
-        "client c --role dpo",
+        "client c --role dpo --tenant *",
         "node c 127.0.0.3=fr/par/par1",
     ] {
         assert!(
@@ -245,7 +245,9 @@ fn an_interrupted_stage_must_be_repeated_and_keeps_the_new_key() {
 #[test]
 fn the_old_key_is_not_needed_and_a_forgotten_client_is_left_out() {
     let setup = Setup::new();
-    setup.succeeds("client c --role dpo");
+    setup.is_refused("client c --role dpo", "--tenant is missing");
+    setup.is_refused("cluster d 127.0.0.1=de/fra/fra1", "--backup");
+    setup.succeeds("client c --role dpo --tenant *");
     fs::remove_dir_all(setup.path("clients/dpo")).unwrap();
     fs::remove_file(setup.path("ca.key")).unwrap();
     setup.stage("trust");

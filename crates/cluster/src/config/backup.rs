@@ -61,8 +61,8 @@ pub(super) struct BackupFile {
     site: String,
     /// The absolute path of a directory that all nodes share.
     directory: Option<PathBuf>,
-    /// Seconds between the backups that the cluster makes and prunes by itself: 1 to 86,400. 60 is recommended.
-    /// Without it, only `eunoe cluster backup` saves the data.
+    /// Seconds between the backups that the cluster makes and prunes by itself: up to 86,400. With 0, only
+    /// `eunoe cluster backup` saves the data.
     interval_s: Option<u64>,
     /// Seconds after which a scheduled backup uploads an unchanged file again: 1 to 31,536,000, by default 604,800. With
     /// Object Lock, the newest set is locked for at least the bucket's retention minus this.
@@ -119,11 +119,13 @@ impl BackupFile {
                 return Err(ConfigError::field("backup", "must have either directory or s3"));
             }
         };
-        let is_in_range = self
-            .interval_s
-            .is_none_or(|seconds| (1..=86_400).contains(&seconds));
-        require(is_in_range, "backup.interval_s", "must be 1 to 86,400")?;
-        let interval = self.interval_s.map(Duration::from_secs);
+        let interval_s = self.interval_s.unwrap_or(60);
+        require(
+            interval_s <= 86_400,
+            "backup.interval_s",
+            "must be at most 86,400",
+        )?;
+        let interval = (interval_s > 0).then(|| Duration::from_secs(interval_s));
         let reupload_after_s = self.reupload_after_s.unwrap_or(7 * 86_400);
         require(
             (1..=31_536_000).contains(&reupload_after_s),

@@ -35,14 +35,16 @@ pub(super) struct File {
     /// Number of data groups at the bootstrap: 1 to 64. It is the same on all members, and stays when groups split.
     #[serde(default = "default_data_groups")]
     data_groups: u32,
-    /// Relaxes requirements that a developer's machine cannot meet (locked memory).
+    /// Relaxes requirements that a developer's machine cannot meet: locked memory, and a backup destination.
     #[serde(default)]
     development: bool,
-    /// Turns on the recommended protections. It requires `backup.interval_s`, and is the default of
-    /// `limits.require_policy`. When this node leads, it sets a brake of 100 erasures an hour with a hold of 72 hours,
-    /// unless a default brake was ever set or removed, and creates a replica table once there are three voters.
+    /// Keeps three replicas of each data group: when this node leads and there are three voters, it creates a replica
+    /// table. That cannot be undone.
     #[serde(default)]
     recommended: bool,
+    /// Runs without a `[backup]` table, so that nothing can be restored.
+    #[serde(default)]
+    no_backup: bool,
     /// Joins an existing cluster instead of bootstrapping one.
     #[serde(default)]
     join: bool,
@@ -107,6 +109,9 @@ struct ErasureFile {
     /// Deadline for purging the ciphertext of erased keys from all files, in seconds after their epoch: 1 to
     /// 2,592,000. Nodes batch purges for half of it and then rewrite their files.
     purge_deadline_s: Option<u32>,
+    /// Whether this node, when it leads, sets a brake of 100 erasures an hour with a hold of 72 hours. It does so only if
+    /// no default brake was ever set or removed.
+    default_brake: Option<bool>,
 }
 
 #[derive(Deserialize)]
@@ -168,6 +173,11 @@ impl File {
             .map(|(index, member)| member.read(index))
             .collect::<Result<Vec<_>, _>>()?;
         let ListenFile { client, peer, admin } = self.listen;
+        super::require(
+            self.backup.is_some() || self.no_backup || self.development || self.recovery,
+            "backup",
+            "is missing, so nothing could be restored: add the table, or accept that with `no_backup = true`",
+        )?;
         Ok(Config {
             node_id: NodeId(self.node_id),
             realm: Realm(realm),
@@ -186,7 +196,7 @@ impl File {
             issuers: self.identity.read()?,
             members,
             log: self.log.read()?,
-            limits: self.limits.read(machine, self.recommended),
+            limits: self.limits.read(machine),
             erasure: self.erasure.read()?,
             telemetry: self.telemetry.read()?,
             vault: self.vault.read(self.node_id)?,
@@ -280,6 +290,7 @@ impl ErasureFile {
             epoch_period_s,
             lease_s,
             purge_deadline_s,
+            default_brake: self.default_brake.unwrap_or(default.default_brake),
         })
     }
 }

@@ -76,7 +76,7 @@ impl Default for Limits {
             },
             uploads_kept_s: 24 * 3_600,
             disk_reserve_bytes: None,
-            require_policy: false,
+            require_policy: true,
         }
     }
 }
@@ -205,12 +205,13 @@ pub(super) struct LimitsFile {
     /// reserve off. Default: a tenth of the volume and at least 2 GiB, or 192 MiB on a development node.
     disk_reserve_bytes: Option<u64>,
     /// Refuses to store or serve the content of a tenant without a processing policy, which has no purpose check and
-    /// no access ledger. Erasure and a person's export keep working. Set it on every node. Default: `recommended`.
+    /// no access ledger. Erasure and a person's export keep working. It is the same on all nodes.
+    /// Without it, a restore also undoes such a tenant's latest redactions.
     require_policy: Option<bool>,
 }
 
 impl LimitsFile {
-    pub(super) fn read(self, mut machine: Machine, is_recommended: bool) -> Limits {
+    pub(super) fn read(self, mut machine: Machine) -> Limits {
         if let Some(bytes) = self.memory_bytes {
             machine.memory_bytes = bytes;
         }
@@ -253,7 +254,7 @@ impl LimitsFile {
             },
             uploads_kept_s: self.uploads_kept_s.unwrap_or(default.uploads_kept_s),
             disk_reserve_bytes: self.disk_reserve_bytes,
-            require_policy: self.require_policy.unwrap_or(is_recommended),
+            require_policy: self.require_policy.unwrap_or(default.require_policy),
         }
     }
 }

@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 
 use eunoe_core::placement::{Policy, Site};
 use eunoe_types::limits::{DATA_GROUPS_MAX, VOTERS_MAX};
-use eunoe_types::{Grant, GrantError, NodeId, Realm, Role};
+use eunoe_types::{Grant, GrantError, NodeId, Realm};
 
 use crate::identity::peer::{PeerEntry, SpkiHash};
 use machine::Machine;
@@ -59,7 +59,7 @@ pub struct Config {
     pub data_groups: u32,
     /// Relaxes requirements that a developer's machine cannot meet (locked memory).
     pub development: bool,
-    /// Whether this node sets the brake and creates the replica table when it leads.
+    /// Whether this node creates the replica table when it leads.
     pub recommended: bool,
     /// Join an existing cluster instead of bootstrapping one.
     pub join: bool,
@@ -110,6 +110,8 @@ pub struct Erasure {
     /// Deadline for purging the ciphertext of erased keys from all files, in seconds after their epoch: 1 to
     /// 2,592,000. Nodes batch purges for half of it and then rewrite their files.
     pub purge_deadline_s: u32,
+    /// Whether this node sets the default brake when it leads, unless one was ever set or removed.
+    pub default_brake: bool,
 }
 
 impl Erasure {
@@ -125,6 +127,7 @@ impl Default for Erasure {
             epoch_period_s: 600,
             lease_s: 30,
             purge_deadline_s: 7 * 86_400,
+            default_brake: true,
         }
     }
 }
@@ -229,30 +232,6 @@ impl Config {
         [backup, vault, collector].into_iter().flatten()
     }
 
-    /// Returns a warning for each source of credentials that is trusted for every role or agent without a setting for that.
-    pub fn grant_warnings(&self) -> Vec<String> {
-        let is_open = |it: &Oidc| it.is_in_oidc_table && it.grant == Grant::all();
-        let issuer = (!self.development && self.issuers.iter().any(is_open)).then_some(
-            "the issuer in `[identity.oidc]` may issue every role for every tenant; limit it with `roles` and `tenants`",
-        );
-        let authority = (!self.tls.client_authorities.is_empty() && self.tls.ca_grant == Grant::all()).then_some(
-            "the authorities in `tls.ca`, and any below them, may issue every role; limit them with `tls.ca_roles`",
-        );
-        let names_any_agent = |it: &Oidc| {
-            it.grant.has_role(Role::Subject) && !it.subject_prefix.is_empty() && it.agent_prefix.is_none()
-        };
-        let agents = self.issuers.iter().any(names_any_agent).then_some(
-            "an issuer with `subject_prefix` may name anyone but a known visitor in `eunoe_agent`; limit it with \
-             `agent_prefix`",
-        );
-        issuer
-            .into_iter()
-            .chain(authority)
-            .chain(agents)
-            .map(str::to_owned)
-            .collect()
-    }
-
     fn check(&self) -> Result<(), ConfigError> {
         require(self.node_id.0 != 0, "node_id", "must not be 0")?;
         require(
@@ -286,11 +265,6 @@ impl Config {
             !self.offers_vault_copies() || self.vault != VaultConfig::File,
             "backup.vault_copies",
             "needs a `transit` or `pkcs11` vault: the copy of a `file` vault would undo erasures",
-        )?;
-        require(
-            !self.recommended || self.recovery || self.schedules_backups(),
-            "recommended",
-            "requires scheduled backups: add a `[backup]` table with `interval_s = 60`",
         )?;
         self.check_members()?;
         self.web.check(self)?;

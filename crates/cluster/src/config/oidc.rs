@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use eunoe_types::{Grant, TenantId};
+use eunoe_types::{Grant, IssuedPeople, TenantId, limits};
 use serde::Deserialize;
 use url::{Host, Url};
 
@@ -40,6 +40,8 @@ pub struct Oidc {
     pub leeway_seconds: u64,
     /// Maximum size of a token in bytes: 256 to 12,288.
     pub token_bytes_max: usize,
+    /// The longest time from a token's issue to its expiry, in days.
+    pub token_days_max: u32,
     /// What its tokens may claim.
     pub grant: Grant,
     /// The tenant of a token without a tenant claim.
@@ -48,6 +50,8 @@ pub struct Oidc {
     pub subject_prefix: String,
     /// How the reference in the claim `eunoe_agent` must start, if that is configured.
     pub agent_prefix: Option<String>,
+    /// Whether a subject means the same person in all issuers that say so.
+    pub shared_references: bool,
     /// Whether it is `[identity.oidc]`, whose tokens need a subject only for the roles agent and subject.
     pub is_in_oidc_table: bool,
 }
@@ -60,8 +64,7 @@ pub(super) struct IdentityFile {
     /// such as `realm_access.roles`.
     #[serde(default)]
     issuers: Vec<OidcFile>,
-    /// One more issuer, which counts as the first. Without `roles` and `tenants`, it may issue all. Its tokens need a
-    /// subject only for the roles `agent` and `subject`.
+    /// One more issuer, which counts as the first. Its tokens need a subject only for the roles `agent` and `subject`.
     oidc: Option<OidcFile>,
 }
 
@@ -81,8 +84,12 @@ struct OidcFile {
     /// Refuses a token whose subject does not start with this text, so that the issuer cannot act as other people.
     subject_prefix: Option<String>,
     /// Refuses a token whose `eunoe_agent` does not start with this text, so that the issuer cannot add other people to
-    /// a conversation. Set it for every issuer of visitors that has a `subject_prefix`.
+    /// a conversation. Default: `subject_prefix`.
     agent_prefix: Option<String>,
+    /// Declares that a subject means the same person here as in the other issuers that set this. Otherwise issuers of
+    /// the roles `subject` or `agent` for one tenant need prefixes of which neither starts with the other.
+    #[serde(default)]
+    shared_references: bool,
     /// The issuer's public keys, as a JSON Web Key Set. The node reloads the file when it changes. Set either
     /// this or `jwks_url`.
     jwks_file: Option<PathBuf>,
@@ -104,6 +111,8 @@ struct OidcFile {
     leeway_seconds: Option<u64>,
     /// Maximum size of a token in bytes: 256 to 12,288.
     token_bytes_max: Option<usize>,
+    /// Refuses a token that lasts longer, because it would outlast its revocation: 1 to 3,650. Default: 90.
+    token_days_max: Option<u32>,
 }
 
 impl IdentityFile {
@@ -113,17 +122,25 @@ impl IdentityFile {
             "identity.issuers",
             "must have at most 16 entries",
         )?;
-        let first = self.oidc.map(|file| file.read("identity.oidc.", true));
-        let mut all = Vec::from_iter(first.transpose()?);
-        for (index, file) in self.issuers.into_iter().enumerate() {
-            let prefix = format!("identity.issuers[{index}].");
+        let first = self.oidc.map(|file| ("identity.oidc.".to_owned(), true, file));
+        let listed = self.issuers.into_iter().enumerate();
+        let listed = listed.map(|(index, file)| (format!("identity.issuers[{index}]."), false, file));
+        let mut all: Vec<Oidc> = Vec::new();
+        for (prefix, is_in_oidc_table, file) in first.into_iter().chain(listed) {
             for (name, list) in [("roles", &file.roles), ("tenants", &file.tenants)] {
                 let is_given = list.as_ref().is_some_and(|list| !list.is_empty());
                 require(is_given, &format!("{prefix}{name}"), "must be set, and not empty")?;
             }
             let is_new = all.iter().all(|other| other.issuer != file.issuer);
             require(is_new, &format!("{prefix}issuer"), "is listed twice")?;
-            all.push(file.read(&prefix, false)?);
+            let new = file.read(&prefix, is_in_oidc_table)?;
+            require(
+                !all.iter().any(|other| other.people().confuses(&new.people())),
+                &format!("{prefix}subject_prefix"),
+                "overlaps with an earlier issuer's, so users of both could be taken for one person: give each issuer a \
+                 prefix of its own, or set `shared_references = true` in both if a subject means one person in both",
+            )?;
+            all.push(new);
         }
         Ok(all)
     }
@@ -151,10 +168,12 @@ impl OidcFile {
             country_claim: self.country_claim,
             leeway_seconds: self.leeway_seconds.unwrap_or(30),
             token_bytes_max: self.token_bytes_max.unwrap_or(8_192),
+            token_days_max: self.token_days_max.unwrap_or(limits::TOKEN_DAYS_DEFAULT),
             default_tenant: default_tenant.transpose()?,
             grant,
             subject_prefix: self.subject_prefix.unwrap_or_default(),
             agent_prefix: self.agent_prefix,
+            shared_references: self.shared_references,
             is_in_oidc_table,
         };
         oidc.check(prefix)?;
@@ -178,6 +197,14 @@ fn is_secure(address: &str) -> bool {
 }
 
 impl Oidc {
+    fn people(&self) -> IssuedPeople<'_> {
+        IssuedPeople {
+            grant: &self.grant,
+            subject_prefix: &self.subject_prefix,
+            shared_references: self.shared_references,
+        }
+    }
+
     fn check(&self, prefix: &str) -> Result<(), ConfigError> {
         let require = |holds, key: &str, problem| require(holds, &format!("{prefix}{key}"), problem);
         let country = self.country_claim.as_ref();
@@ -221,6 +248,11 @@ impl Oidc {
             self.leeway_seconds <= LEEWAY_SECONDS_MAX,
             "leeway_seconds",
             "is out of range",
+        )?;
+        require(
+            (1..=limits::TOKEN_DAYS_MAX).contains(&self.token_days_max),
+            "token_days_max",
+            "must be 1 to 3,650",
         )?;
         require(
             TOKEN_BYTES.contains(&self.token_bytes_max),

@@ -15,7 +15,9 @@ fn the_issuers_keys_have_one_secure_source() {
         ("jwks_file = '/k'\njwks_ca_file = '/ca'", Some("jwks_ca_file")),
         ("", Some("jwks_file")),
     ] {
-        let table = format!("[identity.oidc]\nissuer = 'i'\naudience = 'a'\n{keys}\n[tls]");
+        let table = format!(
+            "[identity.oidc]\nissuer = 'i'\naudience = 'a'\nroles = ['dpo']\ntenants = ['*']\n{keys}\n[tls]"
+        );
         let error = Config::parse(&GOOD.replace("[tls]", &table))
             .err()
             .map(|error| error.to_string());
@@ -26,6 +28,8 @@ fn the_issuers_keys_have_one_secure_source() {
     }
 }
 
+const OVERLAP: &str = "identity.issuers[1].subject_prefix overlaps";
+
 #[test]
 fn each_further_source_of_credentials_states_its_grant() {
     let issuer = |name: &str, keys: &str| {
@@ -34,15 +38,30 @@ fn each_further_source_of_credentials_states_its_grant() {
     let authority = |keys: &str| format!("[[tls.client_authorities]]\nca = '/c'\n{keys}\n");
     let all = "[identity.oidc]\nissuer = 'i'\naudience = 'a'\njwks_file = '/k'\n";
     let visitors = "roles = ['subject']\ntenants = ['shop']";
+    let shared = format!("{visitors}\nshared_references = true");
+    let prefixed = |name, prefix: &str| issuer(name, &format!("{visitors}\nsubject_prefix = '{prefix}'"));
     for (tables, expected) in [
-        (issuer("i", visitors) + &issuer("j", visitors), ""),
-        (format!("{all}{visitors}"), ""),
+        (issuer("i", visitors) + &issuer("j", visitors), OVERLAP),
+        (prefixed("i", "a/") + &prefixed("j", "a/b/"), OVERLAP),
         (
-            format!("{all}{}", issuer("j", visitors)),
-            "the issuer in `[identity.oidc]` may issue every role",
+            prefixed("i", "a/") + &issuer("j", "roles = ['agent']\ntenants = ['*']"),
+            OVERLAP,
+        ),
+        (issuer("i", &shared) + &issuer("j", visitors), OVERLAP),
+        (issuer("i", &shared) + &issuer("j", &shared), ""),
+        (prefixed("i", "a/") + &prefixed("j", "b/"), ""),
+        (
+            issuer("i", visitors) + &issuer("j", "roles = ['dpo']\ntenants = ['*']"),
+            "",
         ),
         (
-            format!("{all}{}", issuer("i", visitors)),
+            issuer("i", visitors) + &issuer("j", "roles = ['subject']\ntenants = ['other']"),
+            "",
+        ),
+        (format!("{all}{visitors}"), ""),
+        (all.to_owned(), "identity.oidc.roles must be set"),
+        (
+            format!("{all}{visitors}\n{}", issuer("i", visitors)),
             "identity.issuers[0].issuer is listed twice",
         ),
         (
@@ -69,10 +88,7 @@ fn each_further_source_of_credentials_states_its_grant() {
             issuer("i", visitors).repeat(17),
             "identity.issuers must have at most 16",
         ),
-        (
-            authority(visitors),
-            "the authorities in `tls.ca`, and any below them, may issue every role",
-        ),
+        (authority(visitors), ""),
         (
             authority("roles = ['root']\ntenants = ['*']"),
             "tls.client_authorities[0].roles must list only",
@@ -80,12 +96,7 @@ fn each_further_source_of_credentials_states_its_grant() {
         (authority("roles = ['dpo']"), "missing field `tenants`"),
     ] {
         let outcome = match Config::parse(&format!("{GOOD}\n{tables}")) {
-            Ok(config) => Config {
-                development: false,
-                ..config
-            }
-            .grant_warnings()
-            .concat(),
+            Ok(_) => String::new(),
             Err(error) => error.to_string(),
         };
         assert!(

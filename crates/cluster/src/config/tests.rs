@@ -265,7 +265,7 @@ fn more_members_than_voters_are_for_joining_only() {
             .to_string()
             .starts_with("members must be")
     );
-    assert!(Config::parse(&text.replace("development = true", "join = true")).is_ok());
+    assert!(Config::parse(&text.replace("development = true", "development = true\njoin = true")).is_ok());
 }
 
 #[test]
@@ -390,7 +390,7 @@ fn an_expired_site_disables_optional_sinks_but_not_the_node() {
 #[test]
 fn web_origins_must_be_in_browser_form() {
     let parse = |origin: &str| {
-        let issuer = "[identity.oidc]\nissuer = \"i\"\naudience = \"a\"\njwks_file = \"/k\"\n";
+        let issuer = "[identity.oidc]\nroles = ['subject']\ntenants = ['*']\nissuer = \"i\"\naudience = \"a\"\njwks_file = \"/k\"\n";
         Config::parse(&GOOD.replace(
             "[tls]",
             &format!("[web]\norigins = [\"{origin}\"]\n{issuer}[tls]"),
@@ -427,16 +427,21 @@ fn web_origins_must_be_in_browser_form() {
 }
 
 #[test]
-fn the_recommended_settings_require_scheduled_backups_and_a_policy() {
-    let parse = |tables: &str| Config::parse(&format!("recommended = true\n{GOOD}\n{tables}"));
-    let unscheduled = "[backup]\nsite = \"de/fra/fra9\"\ndirectory = \"/mnt/backup\"\n";
-    for tables in ["", unscheduled] {
-        let error = parse(tables).unwrap_err().to_string();
-        assert!(error.contains("requires scheduled backups"), "{error}");
-    }
-    let scheduled = format!("{unscheduled}interval_s = 60\n");
-    assert!(parse(&scheduled).unwrap().limits.require_policy);
-    let exempted = parse(&format!("{scheduled}[limits]\nrequire_policy = false"));
-    assert!(!exempted.unwrap().limits.require_policy);
-    assert!(!Config::parse(GOOD).unwrap().limits.require_policy);
+fn every_protection_is_on_unless_the_file_says_otherwise() {
+    let production = GOOD.replace("development = true", "");
+    let error = Config::parse(&production).unwrap_err().to_string();
+    assert!(error.starts_with("backup is missing"), "{error}");
+    assert!(Config::parse(&format!("no_backup = true\n{production}")).is_ok());
+
+    let text = format!("{production}\n[backup]\nsite = \"de/fra/fra9\"\ndirectory = \"/mnt/backup\"\n");
+    let config = Config::parse(&text).unwrap();
+    assert!(config.limits.require_policy && config.erasure.default_brake);
+    assert_eq!(
+        config.backup.unwrap().interval,
+        Some(std::time::Duration::from_mins(1))
+    );
+
+    let exemptions = "interval_s = 0\n[limits]\nrequire_policy = false\n[erasure]\ndefault_brake = false";
+    let config = Config::parse(&format!("{text}{exemptions}")).unwrap();
+    assert!(!config.limits.require_policy && !config.erasure.default_brake && !config.schedules_backups());
 }

@@ -14,6 +14,8 @@ pub struct Trust {
     pub issuer: SpkiHash,
     /// When the issuer's certificate expires.
     pub expires: TimeMs,
+    /// When the node's own certificate, or an intermediate, expires. A node of 0.4.0 does not say.
+    pub own_expires: Option<TimeMs>,
     /// The trusted authorities in ascending order, at most [`TRUSTED_MAX`].
     pub trusted: Vec<SpkiHash>,
 }
@@ -21,7 +23,16 @@ pub struct Trust {
 impl Trust {
     /// Seconds until the issuer's certificate expires. Negative once it has expired.
     pub fn seconds_left(&self, now: TimeMs) -> i64 {
-        let seconds = |time: TimeMs| i64::try_from(time.0 / 1_000).unwrap_or(i64::MAX);
         seconds(self.expires) - seconds(now)
     }
+
+    /// Likewise for the first certificate to expire in the node's chain, which includes the issuer's.
+    pub fn chain_seconds_left(&self, now: TimeMs) -> Option<i64> {
+        self.own_expires
+            .map(|own| seconds(own.min(self.expires)) - seconds(now))
+    }
+}
+
+fn seconds(time: TimeMs) -> i64 {
+    i64::try_from(time.0 / 1_000).unwrap_or(i64::MAX)
 }

@@ -8,6 +8,8 @@ use eunoe_rights::accountability::reports::finding::Check;
 
 /// An authority with fewer days left gets a warning, as in the alert EunoeAuthorityEnds.
 const DAYS_LEFT_MIN: i64 = 28;
+/// Likewise for a node's certificate, as in the alert EunoeCertificateEnds.
+const CERTIFICATE_SECONDS_MIN: i64 = 7 * 86_400;
 const RENEW: &str = "Run `eunoe setup authority renew`, and copy ca.pem to every node and client.";
 
 /// Returns one finding for each set of nodes that report the same. Differences are no problem by themselves,
@@ -52,6 +54,26 @@ pub(super) fn check<'a>(members: impl Iterator<Item = &'a Node>) -> Vec<Finding>
     check.or_passed("The cluster has no members yet.")
 }
 
+/// Names the nodes whose own certificate has expired, or will before long.
+pub(super) fn certificates<'a>(members: impl Iterator<Item = &'a Node>) -> Vec<Finding> {
+    let mut check = Check::new("certificates", "");
+    let fix = "Run `eunoe setup renew`, and copy node.pem to the node, which reloads it. Restart no node before that.";
+    for node in members {
+        match node.certificate_left_seconds {
+            Some(..=0) => check.fail(format!("The certificate of node {} has expired.", node.id), fix),
+            Some(seconds @ ..CERTIFICATE_SECONDS_MIN) => {
+                let hours = seconds / 3_600;
+                check.warn(
+                    format!("The certificate of node {} expires in {hours} hours.", node.id),
+                    fix,
+                );
+            }
+            Some(_) | None => {}
+        }
+    }
+    check.or_passed("No node reports a certificate that expires within a week.")
+}
+
 /// The digits by which `eunoe setup authority` names an authority.
 fn short(hash: &str) -> &str {
     hash.get(..16).unwrap_or(hash)
@@ -69,6 +91,27 @@ mod tests {
             trusted_sha256: vec!["a".to_owned(), "b".to_owned()],
             ..Node::default()
         }
+    }
+
+    #[test]
+    fn a_certificate_is_named_before_and_after_it_expires() {
+        let nodes = [(1, CERTIFICATE_SECONDS_MIN), (2, 7_200), (3, -1)].map(|(id, seconds)| Node {
+            id,
+            certificate_left_seconds: Some(seconds),
+            ..Node::default()
+        });
+        let findings = certificates(nodes.iter());
+        assert_eq!(
+            Vec::from_iter(
+                findings
+                    .iter()
+                    .map(|it| (it.severity() == Severity::Failure, &it.message[..]))
+            ),
+            [
+                (false, "The certificate of node 2 expires in 2 hours."),
+                (true, "The certificate of node 3 has expired."),
+            ]
+        );
     }
 
     fn messages(nodes: &[Node]) -> Vec<String> {

@@ -13,7 +13,7 @@ const BACKUP_MS: u64 = 2 * 86_400_000;
 fn restorable(check: &mut Check, survival: &Survival, now_ms: u64) {
     let interval_ms = survival.backup_interval_seconds.saturating_mul(1_000);
     let fix = match interval_ms {
-        0 => "Set `interval_s = 60` in `[backup]`, or run `eunoe cluster backup` from a timer.",
+        0 => "Remove `interval_s = 0` from `[backup]`, or run `eunoe cluster backup` from a timer.",
         _ => {
             "The log of the control group's leader names the group that it cannot save, or the destination's error. \
              If the destination was emptied, run `eunoe cluster backup`."
@@ -22,7 +22,7 @@ fn restorable(check: &mut Check, survival: &Survival, now_ms: u64) {
     if !survival.damaged_set.is_empty() {
         check.fail(
             format!("The newest backup set, {}, is damaged.", survival.damaged_set),
-            "With `interval_s`, the next backup uploads its files again. Otherwise run `eunoe cluster backup`. Then run \
+            "The next scheduled backup uploads its files again. Otherwise run `eunoe cluster backup`. Then run \
              another drill.",
         );
     }
@@ -79,7 +79,7 @@ pub(super) fn backups(status: &Status, survival: &Survival, now_ms: u64) -> Vec<
     match &status.backups {
         None => check.warn(
             "No backup destination is configured.",
-            "Add a `[backup]` section with `interval_s = 60` to each node's configuration.",
+            "Add a `[backup]` section to each node's configuration.",
         ),
         Some(backups) if backups.awaits_export => check.warn(
             "The current key trees are not exported, so erasures stay REKEYED.",

@@ -34,7 +34,7 @@ fn disks(backups: &BackupStatus) -> Vec<Finding> {
 
 fn namespace(retention: &str, has_copies: bool) -> Vec<Finding> {
     let mut check = Check::new(NAME, "");
-    let fix = "Use a storage class with `reclaimPolicy: Retain` and set `storage.checkRetention`, or use \
+    let fix = "Use a storage class with `reclaimPolicy: Retain` and remove `storage.retained: false`, or use \
                `backup.vault_copies`.";
     match retention {
         "retained" => {

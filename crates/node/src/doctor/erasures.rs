@@ -19,7 +19,7 @@ pub struct Erasures {
     /// How long the oldest fenced erasure without a hold has waited.
     fence_age_ms: u64,
     /// The brake of the tenants that have none of their own.
-    pub(super) brake: Option<Brake>,
+    brake: Option<Brake>,
     /// The erasures that the brakes of all tenants hold.
     braked: u64,
 }

@@ -8,7 +8,6 @@ mod grants;
 mod links;
 mod quorums;
 mod receipts;
-mod recommended;
 mod replicas;
 
 use std::collections::BTreeSet;
@@ -173,13 +172,6 @@ fn version(status: &Status) -> Vec<Finding> {
 pub fn findings(status: &Status, config: &Config, erasures: &Erasures) -> Vec<Finding> {
     let survival = status.survival.clone().unwrap_or_default();
     let retention = std::env::var(disaster::VOLUME_RETENTION).ok();
-    let protections = recommended::Protections {
-        requires_policy: config.limits.require_policy,
-        schedules_backups: config.schedules_backups(),
-        retains_volumes: retention.as_ref().is_none_or(|it| it == "retained"),
-        has_brake: erasures.brake.is_some(),
-        has_replica_table: status.replication.is_some(),
-    };
     let findings = [
         nodes(status),
         links::check(status),
@@ -190,13 +182,13 @@ pub fn findings(status: &Status, config: &Config, erasures: &Erasures) -> Vec<Fi
         vaults(status, config.development),
         receipts::check(members(status), &config.audit, config.development),
         authorities::check(members(status)),
+        authorities::certificates(members(status)),
         grants::check(members(status)),
         backups::backups(status, &survival, env::now().0),
         disaster::check(status.backups.as_ref(), retention.as_deref()),
         clocks(status),
         erasures::progress(status, erasures),
         erasures::brake(erasures),
-        recommended::check(protections, config.recommended),
         version(status),
     ];
     findings.concat()

@@ -85,6 +85,9 @@ fn issuer(config: &Oidc) -> AuditEvent {
         country_claim,
         leeway_seconds,
         token_bytes_max: _,
+        token_days_max,
+        // It decides only whether the configuration is valid.
+        shared_references: _,
         grant,
         default_tenant,
         subject_prefix,
@@ -107,6 +110,9 @@ fn issuer(config: &Oidc) -> AuditEvent {
         value("agent_prefix", agent_prefix.as_deref().unwrap_or_default()),
         value("needs_subject", !is_in_oidc_table),
     ]);
+    // With the default, the event and the grants' hash equal those of a node that lacks the setting.
+    let is_default = *token_days_max == eunoe_types::limits::TOKEN_DAYS_DEFAULT;
+    values.extend((!is_default).then(|| value("token_days_max", token_days_max)));
     source("issuer", issuer, values)
 }
 

@@ -24,7 +24,7 @@ use tonic::codegen::http::{HeaderMap, Request, Response};
 use tower::{Layer, Service};
 
 use super::abort::{FrameCheck, until};
-use super::methods::{audit_of, delivers_notices, is_chat, reads_content, works_sealed};
+use super::methods::{administers_cluster, audit_of, delivers_notices, is_chat, reads_content, works_sealed};
 use super::response::{deadline, respond};
 use super::status::to_status;
 use crate::audit_trail::action::AUTHENTICATE;
@@ -152,6 +152,14 @@ impl Gate {
             let names: Vec<&str> = roles.iter().map(|role| role.name()).collect();
             let message = format!("this call needs the role {}", names.join(" or "));
             return Err(ApiError::new(ErrorCode::PermissionDenied, "ROLE", message));
+        }
+        if caller.identity.role == Role::Operator
+            && caller.identity.tenant != TenantScope::Any
+            && administers_cluster(path)
+        {
+            let message =
+                "this call concerns all tenants, so it needs an operator's credential for the tenant `*`";
+            return Err(ApiError::new(ErrorCode::PermissionDenied, "TENANT", message));
         }
         if let Some(impairment @ Impairment::Suspended { .. }) = self.health.impaired()
             && is_chat(path)

@@ -325,6 +325,9 @@ const METHODS: &[(&str, &[Row])] = &[
     ),
 ];
 
+/// The methods for operators alone that act on one tenant, if the credential has one.
+const WITHIN_A_TENANT: [&str; 3] = ["RevokeTokens", "SetErasureBrake", "SetQuota"];
+
 /// Services that need no key, which a node serves before it has the root. A method that does need the root
 /// checks for it itself.
 const WORK_SEALED: [&str; 4] = [
@@ -367,6 +370,11 @@ pub(super) fn reads_content(path: &str) -> bool {
 pub(super) fn delivers_notices(path: &str) -> bool {
     let method = path.strip_prefix("/eunoe.accountability.v1.RecipientService/");
     matches!(method, Some("PullNotifications" | "AckNotifications"))
+}
+
+/// Returns whether the method with this path administers the cluster, and so concerns all tenants.
+pub(super) fn administers_cluster(path: &str) -> bool {
+    row(path).is_some_and(|(name, roles, ..)| roles == OPERATORS && !WITHIN_A_TENANT.contains(&name))
 }
 
 /// Returns whether a node without the root serves the method with this path.

@@ -60,7 +60,7 @@ pub(super) async fn create<T, F: Future<Output = ApiResult<T>>>(
     match writer {
         Some(writer) => {
             let agent = chat
-                .agent_of_token(&writer, caller.agent.as_ref(), caller.issued)
+                .agent_of_token(&writer, caller.agent.as_deref(), caller.issued)
                 .await?;
             Box::pin(chat.create_own(&writer, new, agent, create)).await
         }

@@ -44,10 +44,12 @@ impl Policies {
         request: proto::PutRetentionRequest,
     ) -> ApiResult<proto::PutRetentionResponse> {
         let tenant = auth::tenant(&caller, &request.tenant)?;
-        let view = self
-            .retention
-            .put_retention(&tenant, new_retention(request)?)
-            .await?;
+        let keeps_period = request.closed_days.is_none() && !request.keep_closed;
+        let mut new = new_retention(request)?;
+        if keeps_period {
+            new.periods.closed_days = self.retention.closed_days(&tenant, &new).await?;
+        }
+        let view = self.retention.put_retention(&tenant, new).await?;
         Ok(proto::PutRetentionResponse {
             retention: Some(view.into()),
         })
@@ -111,6 +113,12 @@ pub(super) fn new_retention(request: proto::PutRetentionRequest) -> ApiResult<Ne
         .is_some_and(|days| days > limits::RETENTION_DAYS_MAX)
     {
         return Err(ApiError::invalid("closed_days", problem(0)));
+    }
+    if request.keep_closed && request.closed_days.is_some() {
+        return Err(ApiError::invalid(
+            "closed_days",
+            "must be absent with keep_closed",
+        ));
     }
     Ok(NewRetention {
         name,

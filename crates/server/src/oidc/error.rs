@@ -33,6 +33,8 @@ pub enum TokenError {
     SubjectPrefix,
     /// Its issuer may not name its agent.
     AgentPrefix,
+    /// The token lasts longer than its issuer's may.
+    Lifetime,
     /// The token is for another audience.
     Audience,
     /// A registered claim is missing or has the wrong type.
@@ -111,6 +113,10 @@ impl From<TokenError> for ApiError {
             TokenError::AgentPrefix => (
                 "TOKEN_ISSUER",
                 "the token's `eunoe_agent` does not start with its issuer's `agent_prefix`",
+            ),
+            TokenError::Lifetime => (
+                "TOKEN_ISSUER",
+                "the token lasts longer than its issuer's `token_days_max`",
             ),
             TokenError::Audience => (
                 "TOKEN_AUDIENCE",

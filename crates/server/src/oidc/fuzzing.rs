@@ -58,6 +58,8 @@ fn issuer() -> Issuer {
         default_tenant: None,
         subject_prefix: String::new(),
         agent_prefix: None,
+        shared_references: false,
+        token_days_max: u32::MAX,
         is_in_oidc_table: true,
     };
     let keys = keys::parse(KEYS.as_bytes()).unwrap_or_default();

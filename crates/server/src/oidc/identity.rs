@@ -2,10 +2,9 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use eunoe_chat::messaging::NamedAgent;
 use eunoe_cluster::config::Oidc;
 use eunoe_core::placement::Country;
-use eunoe_types::{Role, TenantId};
+use eunoe_types::{Role, TenantId, TimeMs};
 use serde_json::{Map, Value};
 
 use super::{TokenError, claims};
@@ -74,20 +73,17 @@ impl Claims<'_> {
         }
     }
 
-    fn agent(&self) -> Result<Option<NamedAgent>, TokenError> {
-        let Some(reference) = claims::agent(self.get(Claim::Agent))? else {
-            return Ok(None);
-        };
-        let is_granted = match &self.config.agent_prefix {
-            Some(prefix) if reference.starts_with(prefix) => true,
-            Some(_) => return Err(TokenError::AgentPrefix),
-            // The issuer could act as this person anyway.
-            None => reference.starts_with(&self.config.subject_prefix),
-        };
-        Ok(Some(NamedAgent {
-            reference,
-            is_granted,
-        }))
+    fn agent(&self) -> Result<Option<String>, TokenError> {
+        // The issuer could act as anyone who has its subjects' prefix anyway.
+        let prefix = self
+            .config
+            .agent_prefix
+            .as_ref()
+            .unwrap_or(&self.config.subject_prefix);
+        match claims::agent(self.get(Claim::Agent))? {
+            Some(reference) if !reference.starts_with(prefix) => Err(TokenError::AgentPrefix),
+            reference @ (Some(_) | None) => Ok(reference),
+        }
     }
 
     fn country(&self) -> Result<Option<Country>, TokenError> {
@@ -98,10 +94,20 @@ impl Claims<'_> {
         country.transpose()
     }
 
-    /// An expiry beyond the clock's range is treated as no expiry.
-    fn until(&self) -> Result<Option<SystemTime>, TokenError> {
-        let expires = self.get(Claim::Expiry).and_then(Value::as_f64);
-        let seconds = expires.ok_or(TokenError::Claims)? + self.config.leeway_seconds as f64;
+    /// Refuses a token that would work again when its revocation ends. Without a time of issue, `latest` counts.
+    fn until(&self, issued: Option<TimeMs>, latest: SystemTime) -> Result<Option<SystemTime>, TokenError> {
+        let expires = self
+            .get(Claim::Expiry)
+            .and_then(Value::as_f64)
+            .ok_or(TokenError::Claims)?;
+        let start = match issued {
+            Some(issued) => Duration::from_millis(issued.0),
+            None => latest.duration_since(UNIX_EPOCH).unwrap_or_default(),
+        };
+        if expires - start.as_secs_f64() > f64::from(self.config.token_days_max) * 86_400.0 {
+            return Err(TokenError::Lifetime);
+        }
+        let seconds = expires + self.config.leeway_seconds as f64;
         let after = Duration::try_from_secs_f64(seconds).ok();
         Ok(after.and_then(|after| UNIX_EPOCH.checked_add(after)))
     }
@@ -111,14 +117,15 @@ pub(super) fn of_claims(config: &Oidc, all: &Map<String, Value>) -> Result<Clien
     let token = Claims { config, all };
     let granted = token.role_and_tenant()?;
     let latest = SystemTime::now() + Duration::from_secs(config.leeway_seconds);
+    let issued = token
+        .get(Claim::IssuedAt)
+        .and_then(|claim| claims::issued(claim, latest));
     Ok(ClientIdentity {
         by_token: true,
         subject: token.subject(granted.role)?,
-        until: token.until()?,
+        until: token.until(issued, latest)?,
         country: token.country()?,
-        issued: token
-            .get(Claim::IssuedAt)
-            .and_then(|claim| claims::issued(claim, latest)),
+        issued,
         agent: token.agent()?,
         ..granted
     })

@@ -38,6 +38,7 @@ pub(super) fn response(own: NodeId, state: &PeerState) -> PingResponse {
         vault_class: state.vault.as_str().to_owned(),
         issuer_sha256: trust.map_or_else(Bytes::new, |trust| Bytes::copy_from_slice(&trust.issuer)),
         issuer_expires_ms: trust.map_or(0, |trust| trust.expires.0),
+        certificate_expires_ms: trust.and_then(|trust| trust.own_expires).map_or(0, |time| time.0),
         trusted_sha256: trusted.map(|key| Bytes::copy_from_slice(key)).collect(),
         grants_sha256: state.grants_sha256.map(Vec::from).unwrap_or_default().into(),
         time_ms: state.time.0,
@@ -118,6 +119,7 @@ fn read_trust(reply: &PingResponse) -> Option<Trust> {
     Some(Trust {
         issuer: key(&reply.issuer_sha256)?,
         expires: TimeMs(reply.issuer_expires_ms),
+        own_expires: (reply.certificate_expires_ms > 0).then_some(TimeMs(reply.certificate_expires_ms)),
         trusted: trusted.map(key).collect::<Option<_>>()?,
     })
 }

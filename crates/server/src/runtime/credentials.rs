@@ -27,7 +27,7 @@ pub(super) async fn wait(config: &Config) {
             sleep(POLL_INTERVAL).await;
         }
     }
-    for warning in [tls::ignored_in_files(config), config.grant_warnings()].concat() {
+    for warning in tls::ignored_in_files(config) {
         tracing::warn!("{warning}");
     }
 }

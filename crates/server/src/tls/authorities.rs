@@ -14,6 +14,7 @@ use super::identity;
 /// The authorities of one file.
 pub(super) struct Authority {
     verifier: Arc<dyn ClientCertVerifier>,
+    roots: Arc<RootCertStore>,
     grant: Grant,
 }
 
@@ -23,11 +24,26 @@ impl Authority {
         grant: &Grant,
         provider: &Arc<CryptoProvider>,
     ) -> Result<Self, Error> {
+        let roots = Arc::new(roots);
         let verifier =
-            WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(provider)).build();
+            WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(provider)).build();
         Ok(Self {
             verifier: verifier.map_err(|error| Error::General(error.to_string()))?,
+            roots,
             grant: grant.clone(),
+        })
+    }
+
+    /// Whether one of its certificates has the key of this one.
+    fn has_key_of(&self, certificate: &CertificateDer<'_>) -> bool {
+        let mut other = RootCertStore::empty();
+        other.add_parsable_certificates([certificate.clone()]);
+        let mut keys = other.roots.iter().map(|it| &it.subject_public_key_info);
+        keys.any(|key| {
+            self.roots
+                .roots
+                .iter()
+                .any(|own| own.subject_public_key_info == *key)
         })
     }
 }
@@ -54,6 +70,9 @@ impl Authorities {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         let client = identity::client(end_entity, self.realm).ok();
+        // A listed authority ends a chain. Otherwise one below another would have that one's grant.
+        let is_listed = |certificate| self.of_clients.iter().any(|it| it.has_key_of(certificate));
+        let intermediates = Vec::from_iter(intermediates.iter().filter(|it| !is_listed(it)).cloned());
         let mut refusal = None;
         for (index, authority) in self.all().enumerate() {
             let is_granted = client
@@ -61,7 +80,7 @@ impl Authorities {
                 .map_or(index == 0, |it| it.is_within(&authority.grant));
             match authority
                 .verifier
-                .verify_client_cert(end_entity, intermediates, now)
+                .verify_client_cert(end_entity, &intermediates, now)
             {
                 Ok(verified) if is_granted => return Ok(verified),
                 Ok(_) => refusal = Some(CertificateError::ApplicationVerificationFailure.into()),

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use eunoe_chat::call::requester::RequesterIdentity;
-use eunoe_chat::messaging::NamedAgent;
 use eunoe_cluster::identity::peer::{IdentityError, PeerIdentity, SpkiHash};
 use eunoe_core::placement::{Country, Site};
 use eunoe_types::{Grant, NodeId, Realm, Role, TenantId, TimeMs};
@@ -69,7 +68,7 @@ pub struct ClientIdentity {
     /// The configured name of its token's issuer. A privacy link has none.
     pub issuer: Option<Arc<str>>,
     /// The agent whom its token names for the conversations that it starts.
-    pub agent: Option<NamedAgent>,
+    pub agent: Option<String>,
     /// The key that its connection presented, if any.
     pub key: Option<SpkiHash>,
     /// Whether the gate admitted it from a country without a transfer instrument, so that it may get no data.

@@ -43,10 +43,15 @@ pub(super) fn describe(
         ))
     });
     let (expires, issuer) = issuers.max()?;
-    let expires = expires.duration_since(UNIX_EPOCH).ok()?.as_secs();
+    let in_ms = |time: std::time::SystemTime| {
+        let seconds = time.duration_since(UNIX_EPOCH).ok()?.as_secs();
+        Some(TimeMs(seconds.saturating_mul(1_000)))
+    };
+    let own_expires = chain.iter().filter_map(|it| identity::expiry(it).ok()).min();
     Some(Trust {
         issuer,
-        expires: TimeMs(expires.saturating_mul(1_000)),
+        expires: in_ms(expires)?,
+        own_expires: own_expires.and_then(in_ms),
         trusted: keys(authorities).into_iter().take(TRUSTED_MAX).collect(),
     })
 }

@@ -374,6 +374,7 @@ pub(crate) fn state() -> PeerState {
         trust: Some(Trust {
             issuer: [7; 32],
             expires: TimeMs(1_900_000_000_000),
+            own_expires: Some(TimeMs(1_800_000_000_000)),
             trusted: vec![[6; 32], [7; 32]],
         }),
         time: TimeMs(1_700_000_000_000),

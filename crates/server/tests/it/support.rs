@@ -227,6 +227,7 @@ impl Node {
             realm = "{REALM}"
             site = "{site}"
             data_dir = "{dir}"
+            no_backup = true
             listen = {{ client = "127.0.0.1:0", peer = "127.0.0.1:0", admin = "127.0.0.1:0" }}
             tls = {{ ca = "{dir}/ca.pem", cert = "{dir}/cert.pem", key = "{dir}/key.pem", certificate_days_max = 1000000 }}
             [[members]]

@@ -6,12 +6,17 @@ use std::{fs, io};
 
 use super::{Setup, distance, links};
 
+/// Deletes the lines that releases up to 0.4.0 do not know, and whose effect is their default.
+const FOR_OLDER: &str = "/^(require_policy = false|default_brake = false|interval_s = 0)$/d; \
+                         /^\\[identity.oidc\\]/,/^$/{/^(roles|tenants) =/d}";
+
 /// Writes a script that runs `eunoed` with the configuration from `eunoe dev`, followed by the test's extra
 /// tables.
 pub(super) fn write(dir: &Path, setup: &Setup) -> io::Result<PathBuf> {
     let launcher = dir.join("eunoed");
     let limits = dir.join("limits.toml");
-    let more = format!("\n[limits]\n{}\n{}", setup.limits, setup.tables);
+    // `[limits]` is the last table that `eunoe dev` writes.
+    let more = format!("{}\n{}", setup.limits, setup.tables);
     fs::write(&limits, more)?;
     for (node, tables) in &setup.tables_of {
         write_tables_of(dir, *node, tables)?;
@@ -37,9 +42,10 @@ pub(super) fn write(dir: &Path, setup: &Setup) -> io::Result<PathBuf> {
     let script = format!(
         "#!/bin/sh\nset -e\n{edit} \"$2\" | {issuer} | cat - '{}' | {settings} > \"$2.limited\"\n\
          if [ -f {of_node} ]; then cat {of_node} >> \"$2.limited\"; fi\n\
-         exec {within}'{}' --config \"$2.limited\"\n",
+         if '{eunoed}' --version 2>&1 | grep -q ' 0\\.[0-4]\\.'; then sed -i -E '{FOR_OLDER}' \"$2.limited\"; fi\n\
+         exec {within}'{eunoed}' --config \"$2.limited\"\n",
         limits.display(),
-        setup.eunoed.display()
+        eunoed = setup.eunoed.display()
     );
     fs::write(&launcher, script)?;
     fs::set_permissions(&launcher, fs::Permissions::from_mode(0o755))?;
@@ -55,7 +61,8 @@ pub(super) fn write_tables_of(dir: &Path, node: u64, tables: &str) -> io::Result
 fn edit_settings(setup: &Setup) -> String {
     let mut command = String::from("sed -e ''");
     if setup.recommended {
-        command += " -e '1i recommended = true'";
+        command +=
+            " -e '1i recommended = true' -e '/^require_policy = false/d' -e '/^default_brake = false/d'";
     }
     for (node, to) in &setup.data {
         let to = to.display();

@@ -18,7 +18,7 @@ pub struct Setup {
     pub limits: &'static str,
     /// A further line of that table for individual nodes.
     pub limits_of: BTreeMap<u64, &'static str>,
-    /// Whether the nodes have the recommended settings, which need scheduled backups.
+    /// Whether the nodes have `recommended = true`, and none of the exemptions of `eunoe dev`.
     pub recommended: bool,
     /// Extra tables for every node's configuration.
     pub tables: String,

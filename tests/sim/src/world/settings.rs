@@ -97,7 +97,10 @@ pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId], moves: bool) -> Confi
         log: LogConfig {
             level: LevelFilter::OFF,
         },
-        limits: Limits { ..Limits::default() },
+        limits: Limits {
+            require_policy: false,
+            ..Limits::default()
+        },
         erasure: Erasure {
             epoch_period_s: EPOCH_PERIOD_S,
             lease_s: LEASE_S,
@@ -106,6 +109,7 @@ pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId], moves: bool) -> Confi
             } else {
                 Erasure::default().purge_deadline_s
             },
+            default_brake: false,
         },
         telemetry: TelemetryConfig {
             otlp: None,

@@ -185,7 +185,9 @@ async fn every_notification_arrives_and_the_last_one_completes_the_annex() {
     let is_complete = async || {
         tenant.run(&format!("erasure receipt {erasure} -o receipt")).await;
         tenant
-            .run(&format!("verify receipt receipt --policy {policy}"))
+            .run(&format!(
+                "verify receipt receipt --min-strength test --policy {policy}"
+            ))
             .await["annex"]["complete"]
             .clone()
     };

@@ -145,7 +145,7 @@ impl Cli {
     async fn verify_evidence(&self, name: &str) -> Value {
         let mut results = Vec::new();
         for line in [
-            format!("verify receipt {name}.receipt --ticket {name}.ticket"),
+            format!("verify receipt {name}.receipt --ticket {name}.ticket --min-strength test"),
             format!("verify log {name}.log"),
             format!("verify residency {name}.report"),
             format!("audit monitor {name}.log --state {name}.state"),

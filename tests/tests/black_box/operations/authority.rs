@@ -117,7 +117,11 @@ async fn the_authority_is_renewed_and_replaced_without_a_failed_append() {
         "--config-dir {0}/etc-{{id}} --data-dir {0}/data-{{id}}",
         dir.display()
     );
-    succeeds(dir, &format!("setup cluster c {} {paths}", at.join(" "))).await;
+    succeeds(
+        dir,
+        &format!("setup cluster c {} --no-backup {paths}", at.join(" ")),
+    )
+    .await;
     succeeds(dir, "setup client c --role platform --tenant acme").await;
     let mut nodes = Vec::new();
     for id in 1..=3 {
@@ -125,6 +129,7 @@ async fn the_authority_is_renewed_and_replaced_without_a_failed_append() {
         nodes.push(start(dir, id));
     }
     until_succeeds(dir, &format!("{OPERATOR} cluster status")).await;
+    super::setup::apply_policy(dir).await;
     let platform = client(&dir.join(PLATFORM), ports, WAIT_TIMEOUT).await;
     let created = platform.create_conversation(input::support("t", visitor(), PURPOSE));
     let conversation = created.await.unwrap().conversation.id;

@@ -21,7 +21,7 @@ async fn voters(dir: &Path) -> Vec<u64> {
 }
 
 #[tokio::test]
-async fn four_nodes_get_all_protections_and_heal_after_losing_a_voter() {
+async fn four_nodes_get_a_replica_table_and_heal_after_losing_a_voter() {
     let temp = tempfile::tempdir().unwrap();
     let dir = temp.path();
     let at = free_ports(29_000).into_iter().zip(SITES);
@@ -43,9 +43,11 @@ async fn four_nodes_get_all_protections_and_heal_after_losing_a_voter() {
     }
     let addition = created["add_spares"][0].as_str().unwrap();
     until_succeeds(dir, &addition.replacen("eunoe", OPERATOR, 1)).await;
-    until_true("the doctor finds all protections", async || {
-        let findings = eunoe(dir, &format!("{OPERATOR} doctor")).await.stdout;
-        String::from_utf8_lossy(&findings).contains("has all recommended protections")
+    until_true("the cluster has a replica table", async || {
+        let printed = eunoe(dir, &format!("{OPERATOR} cluster status --output json"))
+            .await
+            .stdout;
+        serde_json::from_slice::<Value>(&printed).is_ok_and(|status| status["replication"].is_object())
     })
     .await;
     assert_eq!(voters(dir).await, [1, 2, 3]);

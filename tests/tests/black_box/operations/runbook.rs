@@ -14,7 +14,7 @@ use tokio::process::{Child, Command};
 
 use super::setup::{OPERATOR, eunoe, install, succeeds, until_succeeds};
 use crate::common::tenant::POLICY;
-use crate::restore::to_directory;
+use crate::restore::scheduled_to;
 
 const RUNBOOK: &str = include_str!("../../../../docs/operations/restore.md");
 const PLATFORM: &str = "--context c/clients/platform/context.toml --tenant acme";
@@ -69,22 +69,22 @@ impl<'a> Machines<'a> {
         succeeds(
             dir,
             &format!(
-                "setup cluster c {} --data-groups 2 {paths}",
+                "setup cluster c {} --no-backup --data-groups 2 {paths}",
                 machines.locations(0, 5)
             ),
         )
         .await;
         for role in ["platform", "dpo"] {
-            succeeds(dir, &format!("setup client c --role {role}")).await;
+            succeeds(dir, &format!("setup client c --role {role} --tenant *")).await;
         }
         for id in 1..=5 {
             install(dir, id).await;
             let file = dir.join(format!("etc-{id}/eunoed.toml"));
-            let backup = to_directory(&dir.join("sets"));
+            let backup = scheduled_to(&dir.join("sets"), 2);
             let config = fs::read_to_string(&file).unwrap();
             fs::write(
                 file,
-                format!("development = true\n{config}[erasure]\nlease_s = 5\n{backup}interval_s = 2\n"),
+                format!("development = true\n{config}[erasure]\nlease_s = 5\n{backup}"),
             )
             .unwrap();
             machines.start_node(id);

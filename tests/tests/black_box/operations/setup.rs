@@ -14,6 +14,11 @@ use tokio::process::{Child, Command};
 pub(super) const OPERATOR: &str = "--context c/clients/operator/context.toml";
 pub(super) const PLATFORM: &str = "--context c/clients/platform-acme/context.toml --tenant acme";
 
+const POLICY: &str = r#"
+controller = {name = "Acme", contact = "privacy@acme.example"}
+purpose = [{name = "support", description = "Help", basis = "contract", categories = ["messages"]}]
+"#;
+
 pub(super) async fn eunoe(dir: &Path, line: &str) -> Output {
     let mut command = Command::new(programs::eunoe());
     command
@@ -75,6 +80,14 @@ pub(super) async fn install(dir: &Path, id: u64) {
     fs::remove_file(dir.join(format!("c/node-{id}/node.key"))).expect("delete the key");
 }
 
+/// Applies a policy to the tenant `acme`, as the install guide does.
+pub(super) async fn apply_policy(dir: &Path) {
+    succeeds(dir, "setup client c --role dpo --tenant acme").await;
+    fs::write(dir.join("policy.toml"), POLICY).expect("write the policy");
+    let dpo = "--context c/clients/dpo-acme/context.toml --role dpo --tenant acme";
+    until_succeeds(dir, &format!("{dpo} policy apply policy.toml")).await;
+}
+
 pub(super) fn start(dir: &Path, id: u64) -> Child {
     // A test machine may not allow locked memory, and may keep temporary files in memory.
     let config =
@@ -125,7 +138,11 @@ async fn the_files_run_a_cluster_that_is_renewed_and_extended() {
         "--config-dir {0}/etc-{{id}} --data-dir {0}/data-{{id}}",
         dir.display()
     );
-    let created = succeeds(dir, &format!("setup cluster c {} {paths}", at[..3].join(" "))).await;
+    let created = succeeds(
+        dir,
+        &format!("setup cluster c --no-backup {} {paths}", at[..3].join(" ")),
+    )
+    .await;
     let mode = |path: &str| fs::metadata(dir.join(path)).unwrap().permissions().mode() & 0o777;
     let secrets = created["secrets"].as_array().unwrap().iter();
     let modes: Vec<u32> = secrets.map(|path| mode(path.as_str().unwrap())).collect();
@@ -136,6 +153,7 @@ async fn the_files_run_a_cluster_that_is_renewed_and_extended() {
         nodes.push(start(dir, id));
     }
     succeeds(dir, "setup client c --role platform --tenant acme").await;
+    apply_policy(dir).await;
     until_succeeds(
         dir,
         &format!("{PLATFORM} conversation create --ref t --visitor visitor/1"),
@@ -191,7 +209,7 @@ async fn a_node_that_joins_later_gets_the_clusters_number_of_data_groups() {
     let dir = tempfile::tempdir().unwrap();
     succeeds(
         dir.path(),
-        "setup cluster c 127.0.0.1=de/fra/fra1 --data-groups 18",
+        "setup cluster c --no-backup 127.0.0.1=de/fra/fra1 --data-groups 18",
     )
     .await;
     succeeds(dir.path(), "setup node c 127.0.0.2=de/fra/fra2").await;
@@ -215,7 +233,7 @@ async fn a_refused_cluster_leaves_no_file() {
     ] {
         is_refused(
             temp.path(),
-            &format!("setup cluster c 127.0.0.1=de/fra/fra1 {rest}"),
+            &format!("setup cluster c --no-backup 127.0.0.1=de/fra/fra1 {rest}"),
             reason,
         )
         .await;
@@ -227,17 +245,21 @@ async fn a_refused_cluster_leaves_no_file() {
 async fn keys_and_ids_are_never_reused_or_replaced() {
     let temp = tempfile::tempdir().unwrap();
     let dir = temp.path();
-    succeeds(dir, "setup cluster c 127.0.0.1=de/fra/fra1 127.0.0.2=nl/ams/ams1").await;
+    succeeds(
+        dir,
+        "setup cluster c --no-backup 127.0.0.1=de/fra/fra1 127.0.0.2=nl/ams/ams1",
+    )
+    .await;
     fs::copy(dir.join("c/node-1/node.pem"), dir.join("c/node-2/node.pem")).unwrap();
     let files = || {
         ["ca.key", "setup.toml", "node-1/node.pem"].map(|name| fs::read(dir.join("c").join(name)).unwrap())
     };
     let before = files();
     for (line, reason) in [
-        ("cluster c 127.0.0.1=de/fra/fra1", "already exists"),
+        ("cluster c --no-backup 127.0.0.1=de/fra/fra1", "already exists"),
         ("client c --role operator", "already exists"),
         ("client c", "--role is missing"),
-        ("client c --role recipient", "--recipient"),
+        ("client c --role recipient --tenant acme", "--recipient"),
         ("client c --role dpo --tenant a/role/operator", "--tenant"),
         ("client c --role dpo --name ../x", "letters, digits"),
         ("node c 127.0.0.3=ch/zrh/zrh1", "placement policy"),
@@ -263,11 +285,11 @@ async fn grants_reach_the_files_of_present_and_later_nodes() {
     let temp = tempfile::tempdir().unwrap();
     let dir = temp.path();
     let cluster = format!(
-        "setup cluster c 127.0.0.1=de/fra/fra1 --config-dir {}/etc-{{id}}",
+        "setup cluster c --no-backup 127.0.0.1=de/fra/fra1 --config-dir {}/etc-{{id}}",
         dir.display()
     );
     succeeds(dir, &cluster).await;
-    succeeds(dir, "setup cluster apps 127.0.0.1=de/fra/fra1").await;
+    succeeds(dir, "setup cluster apps --no-backup 127.0.0.1=de/fra/fra1").await;
     fs::write(dir.join("keys"), "\u{feff}{\"keys\": []}\r\n").unwrap();
     fs::write(dir.join("private"), r#"{"keys": [{"kty": "OKP", "d": "AA"}]}"#).unwrap();
     let issuer =
@@ -356,7 +378,10 @@ async fn assert_bad_grants_change_nothing(dir: &Path, issuer: &str) {
             "client operator has the role operator",
         ),
         ("setup grant remove c gone", "lists no grant gone"),
-        ("setup client c --role dpo", "the nodes refuse the role dpo"),
+        (
+            "setup client c --role dpo --tenant *",
+            "the nodes refuse the role dpo",
+        ),
     ] {
         is_refused(dir, line, reason).await;
     }

@@ -13,7 +13,7 @@ use eunoe_tests::forensics::copy_dir;
 use eunoe_tests::scan::files_below;
 use eunoe_tests::wait::until_true;
 
-use super::{World, minio, to_directory};
+use super::{World, minio, scheduled_to};
 use crate::erasure::{SHORT_LEASE, create_chat, erase, subject, until_destroyed};
 
 impl World {
@@ -24,10 +24,7 @@ impl World {
         let table = |node: u64| {
             let mount = temp_dir.path().join(format!("mount-{node}"));
             symlink(temp_dir.path(), &mount).unwrap();
-            (
-                node,
-                format!("{}interval_s = 1\n", to_directory(&mount.join("sets"))),
-            )
+            (node, scheduled_to(&mount.join("sets"), 1))
         };
         let setup = Setup {
             arguments: SHORT_LEASE,
@@ -143,7 +140,7 @@ async fn a_leader_whose_volume_hangs_hands_over() {
 #[ignore = "for make test-all"]
 async fn a_full_volume_is_named_and_backups_resume_with_room() {
     let mut disk = Disk::mount();
-    let tables = format!("{}interval_s = 1\n", to_directory(&disk.path().join("sets")));
+    let tables = scheduled_to(&disk.path().join("sets"), 1);
     let world = World::with_tables(3, tempfile::tempdir().unwrap(), tables).await;
     world.until_saved().await;
     disk.leave_free(0);

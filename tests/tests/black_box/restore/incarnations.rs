@@ -35,7 +35,16 @@ impl ReceiptFiles {
     async fn verify(&self, world: &World) -> (Option<i32>, String) {
         let receipt = path(&self.receipt);
         let policy = path(&self.policy);
-        let verify = ["verify", "receipt", receipt, "--policy", policy, "--purged"];
+        let verify = [
+            "verify",
+            "receipt",
+            "--min-strength",
+            "test",
+            receipt,
+            "--policy",
+            policy,
+            "--purged",
+        ];
         offline(&world.cluster, &verify).await
     }
 }

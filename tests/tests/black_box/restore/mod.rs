@@ -47,10 +47,15 @@ fn operator<'a>(arguments: &[&'a str]) -> Vec<&'a str> {
     [&["cluster"][..], arguments, &["--role", "operator"]].concat()
 }
 
-/// The configuration table that sends backups to a directory.
+/// The configuration table that sends backups to a directory, only on request.
 pub(crate) fn to_directory(directory: &Path) -> String {
+    scheduled_to(directory, 0)
+}
+
+/// The same with an interval.
+pub(crate) fn scheduled_to(directory: &Path, seconds: u32) -> String {
     format!(
-        "[backup]\nsite = \"fr/par/par9\"\ndirectory = \"{}\"\n",
+        "[backup]\nsite = \"fr/par/par9\"\ninterval_s = {seconds}\ndirectory = \"{}\"\n",
         directory.display()
     )
 }

@@ -13,7 +13,7 @@ use tempfile::TempDir;
 
 use super::replicas::chats_in_all_groups;
 use super::world::{HandOverProcess, NewNode};
-use super::{World, minio, to_directory};
+use super::{World, minio, scheduled_to};
 use crate::erasure::{
     SHORT_LEASE, TENANT, append_text, assert_erased, create_chat, erase, read_conversation, subject,
     until_destroyed,
@@ -32,7 +32,7 @@ fn now_ms() -> u64 {
 impl World {
     pub(super) async fn scheduled(nodes: u64) -> Self {
         let temp_dir = tempfile::tempdir().unwrap();
-        let tables = format!("{}interval_s = 1\n", to_directory(&temp_dir.path().join("sets")));
+        let tables = scheduled_to(&temp_dir.path().join("sets"), 1);
         Self::with_tables(nodes, temp_dir, tables).await
     }
 

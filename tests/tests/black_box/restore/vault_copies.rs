@@ -112,7 +112,15 @@ impl World {
                 .cli(&[&["--endpoint", &endpoint], command].concat())
                 .await;
         }
-        let verify = ["verify", "receipt", path(&receipt), "--policy", path(&policy)];
+        let verify = [
+            "verify",
+            "receipt",
+            "--min-strength",
+            "test",
+            path(&receipt),
+            "--policy",
+            path(&policy),
+        ];
         let (code, _) = offline(&self.cluster, &verify).await;
         (code, serde_json::from_slice(&fs::read(receipt).unwrap()).unwrap())
     }

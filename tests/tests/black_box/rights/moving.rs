@@ -128,7 +128,7 @@ async fn a_killed_import_serves_nothing_blocked_and_is_completed_by_repeating_it
     target.run(&format!("erasure receipt {id} -o v7.receipt")).await;
     target.run("audit policy -o log.policy").await;
     target
-        .run("verify receipt v7.receipt --ticket v7.ticket --policy log.policy")
+        .run("verify receipt v7.receipt --min-strength test --ticket v7.ticket --policy log.policy")
         .await;
     new.kill(1).await;
     let (is_intact, report) = new.fsck(1).await;

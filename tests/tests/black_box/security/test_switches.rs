@@ -29,7 +29,7 @@ async fn neither_eunoed_nor_a_production_node_exports_keys_or_obeys_failpoints()
 
     let config = fs::read_to_string(cluster.config(1)).unwrap();
     let production = config
-        .replace("development = true", "")
+        .replace("development = true", "no_backup = true")
         .replace("localhost = true", "");
     fs::write(cluster.config(1), production).unwrap();
     let mut command = Command::new(instrumented::eunoed());

@@ -38,7 +38,7 @@ async fn an_issuer_of_visitors_cannot_make_a_customer_the_agent_of_a_stranger() 
         .await;
     shop.run("conversation create --ref t --visitor customer/1 --agent agent/known")
         .await;
-    for (agent, participants) in [("customer/1", 1), ("agent/known", 2), ("agent/new", 2)] {
+    for agent in ["customer/1", "customer/future", "agent/known"] {
         let claims = json!({"tenant": "shop", "eunoe_agent": agent});
         let token = issuer.token_with("subject", &format!("visitor/of-{agent}"), &claims);
         let any = cluster.context("platform", "shop", None);
@@ -54,20 +54,12 @@ async fn an_issuer_of_visitors_cannot_make_a_customer_the_agent_of_a_stranger() 
             purposes: vec!["support".into()],
             ..CreateConversationRequest::default()
         };
-        let id = visitor
-            .create_conversation(request)
-            .await
-            .unwrap()
-            .conversation
-            .id;
-        let shown = shop.run(&format!("conversation show --id {id}")).await;
-        assert_eq!(
-            shown["participants"].as_array().unwrap().len(),
-            participants,
-            "{agent}"
+        let refused = visitor.create_conversation(request).await.map(drop).unwrap_err();
+        assert!(
+            refused.to_string().contains("`agent_prefix`"),
+            "{agent}: {refused}"
         );
     }
-    assert!(cluster.log(1).contains("limit it with `agent_prefix`"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -89,6 +81,8 @@ async fn an_operator_for_one_tenant_revokes_only_that_tenants_tokens() {
         token("acme", "operator", "olga")
     );
     assert_eq!(acme.run(&revoke).await["tenant"], "acme");
+    let seal = format!("cluster seal {}", token("acme", "operator", "olga"));
+    acme.assert_refused(&seal, "TENANT").await;
     let list = |tenant| format!("retention list {}", token(tenant, "dpo", "dora"));
     acme.assert_refused(&list("acme"), "TOKEN_REVOKED").await;
     beta.lines(&list("beta")).await;

@@ -216,7 +216,7 @@ async fn an_erasure_has_an_annex(tenant: &Tenant<'_>) {
     let browser = handle("browser").await;
     let id = erase(tenant, "anna").await;
     let policy = trust(tenant).await;
-    let verify = format!("verify receipt annex.receipt --policy {policy}");
+    let verify = format!("verify receipt annex.receipt --min-strength test --policy {policy}");
     let annex = async || {
         tenant
             .run(&format!("erasure receipt {id} -o annex.receipt"))

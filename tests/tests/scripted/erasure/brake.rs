@@ -8,7 +8,7 @@ use eunoe_client::types::Timestamp;
 use eunoe_tests::wait::until_true;
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, run};
+use crate::cluster::{Cluster, Setup, run, run_with};
 use crate::common::desk::days_ago;
 use crate::common::erasure::wait_for;
 use crate::common::rights::hold;
@@ -228,7 +228,11 @@ fn a_platforms_completion_is_refused_beyond_the_budget() {
         shop.assert_refused(&complete("bert"), "BUDGET_SPENT").await;
         shop.assert_texts("--ref bert", &["help"]).await;
 
-        // The cleanup would erase her conversation again, so no cancellation may claim to have saved it.
+        // A DPO is not refused, but the erasure waits.
+        shop.run("subject complete bert --purpose support --role dpo")
+            .await;
+
+        // The cleanup would erase his conversation again, so no cancellation may claim to have saved it.
         let refused = shop.error("erasure cancel-braked --any-requester").await;
         assert!(
             string(&refused, "message").contains("end of a purpose"),
@@ -238,8 +242,64 @@ fn a_platforms_completion_is_refused_beyond_the_budget() {
             shop.run(CANCEL).await,
             json!({"cancelled": 0, "refused": 0, "waiting": 1})
         );
-        shop.run("subject complete bert --purpose support --role dpo")
+    });
+}
+
+#[test]
+fn a_person_counts_once_however_many_of_their_chats_end() {
+    run(async |cluster| {
+        let shop = braked_shop(cluster, "--per-hour 2").await;
+        for (chat, person) in [
+            ("a1", "anna"),
+            ("a2", "anna"),
+            ("a3", "anna"),
+            ("b", "bert"),
+            ("c", "cleo"),
+        ] {
+            shop.run(&format!(
+                "conversation create --ref {chat} --visitor {person} --purpose support"
+            ))
             .await;
+        }
+        for chat in ["a1", "a2", "a3", "b"] {
+            let erasure = shop.run(&format!("conversation erase --ref {chat}")).await;
+            assert_eq!(erasure.get("braked"), None, "{chat}");
+        }
+        assert_eq!(erase(&shop, "anna").await.get("braked"), None);
+        assert_eq!(erase(&shop, "cleo").await["braked"], true);
+    });
+}
+
+#[test]
+fn closing_under_a_short_rule_counts_against_the_budget() {
+    run(async |cluster| {
+        let shop = braked_shop(cluster, "--per-hour 1").await;
+        shop.run("retention put short --messages 365 --closed 1").await;
+        for (chat, person) in [("a1", "anna"), ("a2", "anna"), ("b", "bert")] {
+            let create = format!("conversation create --ref {chat} --visitor {person} --purpose support");
+            shop.run(&format!("{create} --retention-class short")).await;
+        }
+        for chat in ["a1", "a2"] {
+            shop.run(&format!("conversation close --ref {chat}")).await;
+        }
+        shop.assert_refused("conversation close --ref b", "BUDGET_SPENT")
+            .await;
+        assert_eq!(shop.run("conversation show --ref b").await["state"], "OPEN");
+    });
+}
+
+#[test]
+fn a_cluster_has_a_brake_unless_its_files_exempt_it() {
+    let setup = Setup {
+        protected: true,
+        ..Setup::one_node()
+    };
+    run_with(setup, async |cluster| {
+        let shop = Tenant::with_policy(cluster, "shop").await;
+        until_true("the default brake is set", async || {
+            shop.run("erasure brake").await["per_hour"] == 100
+        })
+        .await;
     });
 }
 

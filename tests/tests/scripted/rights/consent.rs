@@ -69,7 +69,7 @@ fn a_withdrawal_ends_tails_and_destroys_the_purpose_key() {
             .await;
         tenant.run("audit policy -o withdrawal.trust").await;
         tenant
-            .run("verify receipt withdrawal.receipt --policy withdrawal.trust")
+            .run("verify receipt withdrawal.receipt --min-strength test --policy withdrawal.trust")
             .await;
     });
 }

@@ -94,6 +94,39 @@ fn an_invalid_file_names_line_and_key_and_changes_nothing() {
 }
 
 #[test]
+fn a_rule_keeps_closed_conversations_forever_only_if_it_says_so() {
+    run(async |cluster| {
+        let tenant = Tenant::with_policy(cluster, "rules").await;
+        for (arguments, closed_days) in [
+            ("default --messages 30", Some(365)),
+            ("long --messages 3650", Some(3_650)),
+            ("default --messages 30 --closed 7", Some(7)),
+            ("default --messages 20", Some(7)),
+            ("default --messages 20 --closed never", None),
+            ("default --messages 10", None),
+        ] {
+            let rule = tenant.run(&format!("retention put {arguments}")).await;
+            assert_eq!(rule["closed_days"].as_u64(), closed_days, "{arguments}");
+        }
+    });
+}
+
+#[test]
+fn the_tenants_without_a_policy_can_be_listed() {
+    run(async |cluster| {
+        let ruled = Tenant::with_policy(cluster, "ruled").await;
+        Tenant::new(cluster, "unruled").chat("anna").await;
+        let lacking = cluster
+            .client(ruled.name)
+            .await
+            .policies()
+            .tenants_without_policy()
+            .await;
+        assert_eq!(lacking.unwrap(), ["unruled"]);
+    });
+}
+
+#[test]
 fn a_notice_has_the_actual_countries_and_periods() {
     run(async |cluster| {
         let tenant = Tenant::with_policy(cluster, "notice").await;

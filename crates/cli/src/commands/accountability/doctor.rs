@@ -7,13 +7,13 @@ use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::output::{self, Output};
 use eunoe_views::findings::{Tally, finding_json, finding_text, unchecked};
-use eunoe_views::queries::{check_cluster, check_tenant};
+use eunoe_views::queries::{check_cluster, check_policies, check_tenant};
 
 /// `eunoe doctor`
 #[derive(Args)]
 pub(crate) struct DoctorArgs {
     /// Check the tenant's documents, recipients and deadlines (role dpo or auditor) instead of the cluster
-    /// (role operator)
+    /// (role operator). Without a tenant, name all that have no processing policy
     #[arg(long)]
     gdpr: bool,
     /// Exit with 1 for a warning too, not only for a failure
@@ -27,7 +27,9 @@ pub(crate) struct DoctorArgs {
 
 /// Runs the command.
 pub(crate) async fn run(global: &Global, arguments: DoctorArgs) -> Result<(), Failure> {
-    let findings = if arguments.gdpr {
+    let findings = if arguments.gdpr && global.tenant.is_none() {
+        check_policies(global).await?
+    } else if arguments.gdpr {
         check_tenant(global).await?
     } else {
         let checked = check_cluster(global).await;

@@ -48,7 +48,8 @@ pub(crate) struct RevokeArgs {
     /// plus the nodes' leeway for the issuer's clock
     #[arg(long, value_name = "TIME", conflicts_with_all = ["certificate", "key_sha256"], value_parser = date_or_time)]
     issued_before: Option<Timestamp>,
-    /// Longest lifetime of the issuer's tokens, after which the revocation ends. The default is 90
+    /// Longest lifetime of the issuer's tokens, after which the revocation ends. The default is the
+    /// longest that the node accepts, and at least 90
     #[arg(long, value_name = "DAYS", conflicts_with_all = ["certificate", "key_sha256"])]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=3_650))]
     token_lifetime_days: Option<u32>,

@@ -30,8 +30,23 @@ struct Config<'a> {
     identity: Identity,
     members: Vec<Member<'a>>,
     log: Log,
-    erasure: ErasureTiming,
+    erasure: Erasure,
     web: Option<Web>,
+    limits: Limits,
+}
+
+#[derive(Serialize)]
+struct Erasure {
+    #[serde(flatten)]
+    timing: ErasureTiming,
+    /// Off, because tests erase in bulk.
+    default_brake: bool,
+}
+
+#[derive(Serialize)]
+struct Limits {
+    /// Off, so that a first message needs no policy.
+    require_policy: bool,
 }
 
 #[derive(Serialize)]
@@ -49,6 +64,8 @@ struct Oidc {
     issuer: &'static str,
     audience: &'static str,
     jwks_file: PathBuf,
+    roles: Vec<&'static str>,
+    tenants: [&'static str; 1],
 }
 
 #[derive(Serialize)]
@@ -103,11 +120,19 @@ fn config<'a>(layout: &Layout, cluster: &'a Cluster, node: &'a Node) -> Config<'
                 issuer: ISSUER,
                 audience: AUDIENCE,
                 jwks_file: issuer::key_set(layout),
+                roles: eunoe_types::Role::ALL.map(|role| role.name()).into(),
+                tenants: ["*"],
             },
         },
         members: members.map(member).collect(),
         log: Log { level: "info" },
-        erasure: cluster.erasure,
+        erasure: Erasure {
+            timing: cluster.erasure,
+            default_brake: false,
+        },
+        limits: Limits {
+            require_policy: false,
+        },
         web: cluster.browser.then_some(Web { localhost: true }),
     }
 }
@@ -180,6 +205,8 @@ certificate_days_max = 1000000
 issuer = "https://issuer.eunoe.invalid"
 audience = "eunoe"
 jwks_file = "{root}/oidc/jwks.json"
+roles = ["platform", "agent", "subject", "dpo", "auditor", "operator", "recipient"]
+tenants = ["*"]
 
 [[members]]
 node_id = 1
@@ -195,6 +222,10 @@ level = "info"
 epoch_period_s = 60
 lease_s = 30
 purge_deadline_s = 604800
+default_brake = false
+
+[limits]
+require_policy = false
 "#,
             pin = "1".repeat(64)
         );

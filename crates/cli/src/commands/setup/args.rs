@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use eunoe_types::limits::DATA_GROUPS_MAX;
+use eunoe_types::limits::{DATA_GROUPS_MAX, TOKEN_DAYS_MAX};
 use eunoe_views::page::country::{is_in_eea, listed_countries};
 use serde::{Deserialize, Serialize};
 
@@ -17,7 +17,7 @@ const NAME_BYTES_MAX: usize = 200;
 pub(crate) enum SetupCommand {
     /// Create a certificate authority, the files of each initial node, and an operator's context
     Cluster(ClusterArgs),
-    /// Create a key, a certificate and a context for --role, limited to --tenant if that is given
+    /// Create a key, a certificate and a context for --role and --tenant, which is '*' for all tenants
     Client(ClientArgs),
     /// Create the files of a node that joins the running cluster
     Node {
@@ -174,10 +174,17 @@ pub(crate) struct IssuerSettings {
     subject_claim: Option<String>,
     /// Refuse a token whose subject does not start with this text
     #[arg(long, value_name = "TEXT", value_parser = text)]
-    subject_prefix: Option<String>,
-    /// Refuse a token whose claim eunoe_agent does not start with this text
+    pub(super) subject_prefix: Option<String>,
+    /// Refuse a token whose claim eunoe_agent does not start with this text [default: --subject-prefix]
     #[arg(long, value_name = "TEXT", value_parser = text)]
     agent_prefix: Option<String>,
+    /// A subject means the same person as in the other issuers that have this flag
+    #[arg(long)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) shared_references: bool,
+    /// Refuse a token that lasts longer [default: 90]
+    #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u32).range(1..=i64::from(TOKEN_DAYS_MAX)))]
+    token_days_max: Option<u32>,
 }
 
 /// `eunoe setup cluster`
@@ -189,13 +196,15 @@ pub(crate) struct ClusterArgs {
     /// clients on PORT (default 7400), and for peers and probes on the next two ports
     #[arg(required = true, value_name = "ADDRESS[:PORT]=SITE", value_parser = Location::parse)]
     pub(super) locations: Vec<Location>,
-    /// Require a policy of every tenant, back up every minute, brake mass erasures, and keep three replicas. The first
-    /// three nodes vote, and further ones are spares
-    #[arg(long, requires = "backup")]
+    /// Keep three replicas of each data group. The first three nodes vote, and further ones are spares
+    #[arg(long)]
     pub(super) recommended: bool,
     /// TOML file with the [backup] table that every node gets
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", required_unless_present = "no_backup")]
     pub(super) backup: Option<PathBuf>,
+    /// Do without backups, so that nothing can be restored until the nodes get a [backup] table
+    #[arg(long, conflicts_with = "backup")]
+    pub(super) no_backup: bool,
     /// Permanent identity of the data, as 32 hex digits [default: random]
     #[arg(long, value_parser = realm)]
     pub(super) realm: Option<String>,

@@ -28,7 +28,7 @@ pub(super) fn run(global: &Global, arguments: &ClientArgs) -> Result<(), Failure
     let tenant = global.tenant.as_deref();
     let recipient = arguments.recipient.as_deref();
     let identity = client_identity(role, tenant, recipient)?;
-    let parts: Vec<&str> = [Some(role.name()), tenant, recipient]
+    let parts: Vec<&str> = [Some(role.name()), tenant.filter(|it| *it != "*"), recipient]
         .into_iter()
         .flatten()
         .collect();

@@ -33,7 +33,7 @@ pub(super) fn run(output: Output, arguments: ClusterArgs) -> Result<(), Failure>
     if recommended && locations.len() < RECOMMENDED_VOTERS {
         return Err(Failure::usage("--recommended needs at least three nodes"));
     }
-    let backup = arguments.backup.map(|file| backup::read(&file, recommended));
+    let backup = arguments.backup.map(|file| backup::read(&file));
     let realm = match arguments.realm {
         Some(realm) => realm,
         None => hex(&random::<16>()?),
@@ -44,6 +44,7 @@ pub(super) fn run(output: Output, arguments: ClusterArgs) -> Result<(), Failure>
         data_groups: arguments.data_groups,
         recommended,
         backup: backup.transpose()?,
+        no_backup: arguments.no_backup,
         config_dir: arguments.config_dir,
         data_dir: arguments.data_dir,
         last_id: 0,

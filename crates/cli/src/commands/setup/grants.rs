@@ -5,7 +5,7 @@ use std::path::Path;
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::files::{self, Access};
 use eunoe_cli_common::output::{self, Output};
-use eunoe_types::{Grant, GrantError, TenantId, pem};
+use eunoe_types::{Grant, GrantError, IssuedPeople, TenantId, pem};
 use serde_json::json;
 use toml::{Table, Value};
 
@@ -114,13 +114,32 @@ fn check_issuer(others: &Inventory, new: &IssuerSettings) -> Result<(), Failure>
     if !new.default_tenant.as_ref().is_none_or(is_granted) {
         return Err(Failure::usage("--default-tenant must be one of --tenants"));
     }
-    let is_same =
-        |it: &Source| matches!(it, Source::Issuer { settings, .. } if settings.issuer == new.issuer);
-    match others.grants.iter().find(|(_, it)| is_same(it)) {
-        Some((name, _)) => Err(Failure::usage(format!(
-            "this issuer is listed already, as {name}"
-        ))),
-        None => Ok(()),
+    for (name, source) in &others.grants {
+        let Source::Issuer { settings, .. } = source else {
+            continue;
+        };
+        if settings.issuer == new.issuer {
+            return Err(Failure::usage(format!(
+                "this issuer is listed already, as {name}"
+            )));
+        }
+        let other = self::grant(&settings.scope.roles, Some(&settings.scope.tenants))?;
+        if people(settings, &other).confuses(&people(new, &grant)) {
+            return Err(Failure::usage(format!(
+                "users of this issuer and of {name} could be taken for one person: give each a --subject-prefix of its \
+                 own, or both --shared-references if a subject means one person in both. To change two listed issuers, \
+                 remove one first"
+            )));
+        }
+    }
+    Ok(())
+}
+
+fn people<'a>(settings: &'a IssuerSettings, grant: &'a Grant) -> IssuedPeople<'a> {
+    IssuedPeople {
+        grant,
+        subject_prefix: settings.subject_prefix.as_deref().unwrap_or_default(),
+        shared_references: settings.shared_references,
     }
 }
 

@@ -27,6 +27,8 @@ pub(super) struct Inventory {
     pub(super) recommended: bool,
     /// The `[backup]` table of new nodes.
     pub(super) backup: Option<toml::Table>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) no_backup: bool,
     pub(super) config_dir: String,
     pub(super) data_dir: String,
     /// The highest node id so far, including forgotten nodes. Ids are never reused.

@@ -30,6 +30,8 @@ struct Config<'a> {
     data_groups: Option<u32>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     recommended: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    no_backup: bool,
     join: bool,
     placement: Placement<'a>,
     listen: Listen<'a>,
@@ -170,6 +172,7 @@ pub(super) fn configure(
         data_dir: on_machine(&inventory.data_dir),
         data_groups: inventory.data_groups,
         recommended: inventory.recommended,
+        no_backup: inventory.no_backup,
         join,
         placement: Placement {
             policy: &inventory.policy,

@@ -183,6 +183,7 @@ fn configure(inventory: &Inventory, dir: &Path, plan: &Plan, settings: &Table) -
     let mut new = Inventory {
         recommended: false,
         backup: None,
+        no_backup: false,
         ..inventory.clone()
     };
     for (at, node) in plan.nodes.iter().enumerate() {

@@ -16,10 +16,12 @@ const CLASSES: [VaultClass; 5] = [
 /// The requirements.
 #[derive(clap::Args)]
 pub(crate) struct Requirements {
-    /// Also require that no attesting node's vault is weaker than this class. They are listed from the weakest
-    #[arg(long, value_name = "CLASS", value_parser = PossibleValuesParser::new(CLASSES.map(VaultClass::name))
+    /// Require that no attesting node's vault is weaker than this class. A test vault, as in `eunoe dev`, guarantees
+    /// nothing. They are listed from the weakest
+    #[arg(long, value_name = "CLASS", default_value = "file",
+        value_parser = PossibleValuesParser::new(CLASSES.map(VaultClass::name))
         .try_map(|name| CLASSES.into_iter().find(|class| class.name() == name).ok_or("is no class")))]
-    min_strength: Option<VaultClass>,
+    min_strength: VaultClass,
     /// Also require a cosignature from a witness in the policy that is not a node of the cluster
     #[arg(long)]
     require_witness: bool,
@@ -41,11 +43,11 @@ fn has_witness(agreement: &Agreement, policy: &Policy) -> bool {
 impl Requirements {
     pub(super) fn check(&self, verdict: &Verdict, policy: &Policy) -> Result<(), Failure> {
         let strength = verdict.facts.strength;
-        if let Some(required) = self.min_strength.filter(|required| strength < *required) {
+        if strength < self.min_strength {
             let problem = format!(
-                "the weakest vault has the class {}, which is below {}",
+                "the weakest vault has the class {}, which is below {}; to accept that, give --min-strength {0}",
                 strength.name(),
-                required.name()
+                self.min_strength.name()
             );
             return Err(unproved("strength", &problem));
         }

@@ -256,6 +256,7 @@ impl Cluster {
             share_kept: state.and_then(|state| state.holds_share),
             vault_class: state.map_or_else(String::new, |state| state.vault.to_string()),
             issuer_sha256: trust.map_or_else(String::new, |trust| hex::encode(trust.issuer)),
+            certificate_left_seconds: trust.and_then(|trust| trust.chain_seconds_left(env::now())),
             issuer_left_seconds: trust.map(|trust| trust.seconds_left(env::now())),
             trusted_sha256: trust
                 .map_or_else(Vec::new, |trust| trust.trusted.iter().map(hex::encode).collect()),

@@ -12,7 +12,7 @@ use eunoe_node::survey;
 use eunoe_node::tolerance::{Part, tolerance};
 use eunoe_proto::cluster as proto;
 use eunoe_proto::peer::AwaitAppliedRequest;
-use eunoe_types::{ErrorCode, Fault, NodeId, Retry, TimeMs};
+use eunoe_types::{ErrorCode, Fault, NodeId, Retry, TimeMs, limits};
 use futures::future::join_all;
 
 use super::{CHANGE_TIMEOUT, Cluster};
@@ -23,9 +23,6 @@ use crate::tls::ClientIdentity;
 
 /// How long a node may take to confirm that it enforces a revocation.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
-/// The lifetime of tokens that is assumed if the request states none.
-const LIFETIME_DAYS: u32 = 90;
-const LIFETIME_DAYS_MAX: u32 = 3_650;
 const DAY_MS: u64 = 86_400_000;
 /// How far an issuer's clock may be ahead. A later time would also refuse tokens that are yet to be issued.
 const AHEAD_MS_MAX: u64 = 300_000;
@@ -76,9 +73,17 @@ impl Cluster {
         caller: ClientIdentity,
         request: proto::RevokeTokensRequest,
     ) -> ApiResult<proto::RevokeTokensResponse> {
-        let issuers = self.context.shared.config.issuers.iter();
-        let leeway_ms = issuers.map(|it| it.leeway_seconds * 1_000).max().unwrap_or(0);
-        let new = requested_tokens(&request, env::now(), leeway_ms)?;
+        let issuers = &self.context.shared.config.issuers;
+        let days = issuers
+            .iter()
+            .map(|it| it.token_days_max)
+            .fold(limits::TOKEN_DAYS_DEFAULT, u32::max);
+        let leeway_ms = issuers
+            .iter()
+            .map(|it| it.leeway_seconds * 1_000)
+            .max()
+            .unwrap_or(0);
+        let new = requested_tokens(&request, env::now(), leeway_ms, days)?;
         let subject = input::subject("subject", request.subject)?;
         if caller.by_token && caller.subject.as_ref() == Some(&subject) && new.covers(caller.issued) {
             return Err(ApiError::precondition(
@@ -235,6 +240,7 @@ fn requested_tokens(
     request: &proto::RevokeTokensRequest,
     now: TimeMs,
     leeway_ms: u64,
+    default_days: u32,
 ) -> ApiResult<RevokedTokens> {
     let issued_before = wire::optional_time("issued_before_time", request.issued_before_time)?;
     let issued_before = issued_before.unwrap_or(TimeMs(now.0 + leeway_ms));
@@ -245,8 +251,8 @@ fn requested_tokens(
         ));
     }
     let days = match request.lifetime_days {
-        0 => LIFETIME_DAYS,
-        days @ 1..=LIFETIME_DAYS_MAX => days,
+        0 => default_days,
+        days @ 1..=limits::TOKEN_DAYS_MAX => days,
         _ => return Err(ApiError::invalid("lifetime_days", "must be at most 3650")),
     };
     let end = TimeMs(issued_before.0 + u64::from(days) * DAY_MS);
@@ -320,7 +326,7 @@ mod tests {
                 issued_before_time: day.map(|day| wire::timestamp(TimeMs(day * DAY_MS))),
                 lifetime_days,
             };
-            let revoked = requested_tokens(&request, now, 0).ok()?;
+            let revoked = requested_tokens(&request, now, 0, 90).ok()?;
             Some((revoked.issued_before.0 / DAY_MS, revoked.end.0 / DAY_MS))
         };
         assert_eq!(times(None, 0), Some((1_000, 1_090)));
@@ -334,7 +340,7 @@ mod tests {
     #[test]
     fn by_default_a_revocation_covers_an_issuer_whose_clock_is_ahead() {
         let now = TimeMs(1_000 * DAY_MS);
-        let revoked = requested_tokens(&proto::RevokeTokensRequest::default(), now, 30_000).unwrap();
+        let revoked = requested_tokens(&proto::RevokeTokensRequest::default(), now, 30_000, 90).unwrap();
         assert_eq!(revoked.issued_before, TimeMs(now.0 + 30_000));
     }
 }

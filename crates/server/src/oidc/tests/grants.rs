@@ -193,7 +193,12 @@ fn every_claim_has_a_limit() {
             ),
             Claim::Country => ("where", json!("de"), None, Some(Claim::IssuedAt)),
             Claim::IssuedAt => ("iat", json!(now() + 3_600), None, Some(Claim::Expiry)),
-            Claim::Expiry => ("exp", json!("never"), Some(TokenError::Claims), None),
+            Claim::Expiry => (
+                "exp",
+                json!(now() + 91 * 86_400),
+                Some(TokenError::Lifetime),
+                None,
+            ),
         };
         let mut claims = within.clone();
         claims[name] = beyond;
@@ -206,15 +211,23 @@ fn every_claim_has_a_limit() {
 #[test]
 fn an_agent_is_granted_only_by_a_prefix() {
     let fixture = TestIssuer::new();
-    for (agent_prefix, agent, is_granted) in [
-        (Some("agent/"), "agent/7", true),
-        (None, "agent/7", false),
-        (None, "visitor/7", true),
+    for (agent_prefix, agent, expected) in [
+        (Some("agent/"), "agent/7", Ok(Some("agent/7".to_owned()))),
+        (None, "agent/7", Err(TokenError::AgentPrefix)),
+        (None, "visitor/7", Ok(Some("visitor/7".to_owned()))),
     ] {
         let mut claims = claims("shop", Role::Subject, "acme");
         claims["eunoe_agent"] = json!(agent);
         let identity = visitors_issuer(&fixture, agent_prefix).verify(&fixture.token(&claims));
-        assert_eq!(identity.unwrap().agent.unwrap().is_granted, is_granted, "{agent}");
+        assert_eq!(identity.map(|it| it.agent), expected, "{agent}");
+    }
+}
+
+#[test]
+fn a_tokens_lifetime_counts_from_its_issue() {
+    let fixture = TestIssuer::new();
+    for (age_days, expected) in [(80, None), (90, Some(TokenError::Lifetime))] {
+        assert_eq!(fixture.refusal("iat", json!(now() - age_days * 86_400)), expected);
     }
 }
 

@@ -95,6 +95,8 @@ impl TestIssuer {
             default_tenant: None,
             subject_prefix: String::new(),
             agent_prefix: None,
+            shared_references: false,
+            token_days_max: 90,
             is_in_oidc_table: true,
         })
         .unwrap()
@@ -137,7 +139,14 @@ fn only_a_number_in_iat_that_is_not_in_the_future_is_a_time_of_issue() {
         (Value::Null, None),
     ] {
         claims["iat"] = iat;
-        let identity = fixture.issuer().verify(&fixture.token(&claims)).unwrap();
+        let any_lifetime = Oidc {
+            token_days_max: u32::MAX,
+            ..fixture.issuer().inner.config.clone()
+        };
+        let identity = Issuer::load(&any_lifetime)
+            .unwrap()
+            .verify(&fixture.token(&claims))
+            .unwrap();
         assert_eq!(identity.issued, issued.map(TimeMs));
     }
 }

@@ -105,6 +105,28 @@ async fn an_authority_certifies_only_its_own_roles_and_tenants_also_after_a_relo
 }
 
 #[tokio::test]
+async fn a_client_authority_below_the_clusters_own_keeps_to_its_grant() {
+    let dir = tempfile::tempdir().unwrap();
+    publish(&dir);
+    let server = start(&dir).await;
+    let below = server.authority.intermediate();
+    std::fs::write(dir.path().join("1"), Node::ca(&below)).unwrap();
+    server.material.reload(|_| false).unwrap();
+    for (path, is_admitted) in [
+        ("tenant/acme/role/platform", true),
+        ("tenant/*/role/operator", false),
+    ] {
+        let mut issued = below.client(path);
+        issued.cert += &Node::ca(&below);
+        assert_eq!(
+            server.ask(&issued, &[&TLS13]).await.is_ok(),
+            is_admitted,
+            "{path}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn a_client_authority_certifies_no_node_even_for_a_pinned_key() {
     let dir = tempfile::tempdir().unwrap();
     let others = publish(&dir);

@@ -53,7 +53,9 @@ impl Issuer {
         let keys = json!({"keys": [{"kty": "OKP", "crv": "Ed25519", "x": x, "kid": KEY, "use": "sig"}]});
         fs::write(file, keys.to_string()).unwrap();
         let table = format!(
-            "[identity.oidc]\nissuer = \"{ISSUER}\"\naudience = \"eunoe\"\njwks_file = \"{}\"\n",
+            "[identity.oidc]\nissuer = \"{ISSUER}\"\naudience = \"eunoe\"\n\
+             roles = [\"platform\", \"agent\", \"subject\", \"dpo\", \"auditor\", \"operator\", \"recipient\"]\n\
+             tenants = [\"*\"]\njwks_file = \"{}\"\n",
             file.display()
         );
         (issuer, table)

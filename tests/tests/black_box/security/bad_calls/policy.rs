@@ -15,8 +15,7 @@ fn put() -> PutRetentionRequest {
         tenant: TENANT.into(),
         retention_class: "sales".into(),
         message_days: 30,
-        closed_days: None,
-        after_version: None,
+        ..PutRetentionRequest::default()
     }
 }
 

@@ -203,6 +203,7 @@ fn members(mut status: GetStatusResponse) -> Vec<u8> {
         node.sync_time_us = None;
         node.disk_headroom_bytes = None;
         node.issuer_left_seconds = None;
+        node.certificate_left_seconds = None;
     }
     status.log_disk_bytes = 0;
     status.log_syncs = 0;

@@ -31,7 +31,7 @@ const JOBS: &str = "\
     expiry::expire_periodically first_share_keys::record flush::run index::run jobs::run keeper::keep_time \
     key_registration::register latency::measure lease::enforce_expiry lease::keep_renewed load::sample \
     members::follow_table node::unseal_unless_rolled_back obsolete_tables::free placement::follow_members presence::run \
-    purge::purge readiness::watch reload::poll_files removed::watch \
+    purge::purge readiness::watch recommended::apply reload::poll_files removed::watch \
     report::report_destination resume::resume_changes screen::run send::announce_quarantines \
     send::report_findings services::report_health split::follow_table probe::probe_voters \
     steering::steer_leaders tasks::report tls_key::follow_keys upload_gc::drop_stale_uploads \

@@ -55,9 +55,9 @@ impl AuditFiles {
         receipt: &Path,
         ticket: Option<&Path>,
     ) -> (Option<i32>, String) {
-        let ticket = ticket.map(|ticket| ["--ticket", path(ticket)]);
-        self.verify_with(cluster, receipt, ticket.as_ref().map_or(&[], |with| &with[..]))
-            .await
+        let mut with = vec!["--min-strength", "test"];
+        with.extend(ticket.into_iter().flat_map(|ticket| ["--ticket", path(ticket)]));
+        self.verify_with(cluster, receipt, &with).await
     }
 
     async fn verify_with(&self, cluster: &Cluster, receipt: &Path, with: &[&str]) -> (Option<i32>, String) {
@@ -210,8 +210,9 @@ async fn assert_receipts_verify(
         assert!(output.contains(kind), "{output}");
     }
     for (option, clause) in [
-        (&["--min-strength", "file"][..], "strength"),
-        (&["--require-witness"], "witness"),
+        (&[][..], "strength"),
+        (&["--min-strength", "file"], "strength"),
+        (&["--min-strength", "test", "--require-witness"], "witness"),
     ] {
         let (code, output) = files.verify_with(cluster, &receipts[0].0, option).await;
         assert!(
@@ -228,7 +229,7 @@ async fn assert_receipts_verify(
     assert_eq!(code, Some(3), "{output}");
     assert!(output.contains("V6"), "{output}");
     // A requester who lost the ticket can still prove the request with the nonce.
-    let with_nonce = ["--nonce", path(nonce)];
+    let with_nonce = ["--min-strength", "test", "--nonce", path(nonce)];
     let (code, output) = files.verify_with(cluster, &receipts[0].0, &with_nonce).await;
     assert!(code == Some(0) && output.contains("\"claimed\":true"), "{output}");
     let (code, output) = files.verify_with(cluster, &receipts[3].0, &with_nonce).await;

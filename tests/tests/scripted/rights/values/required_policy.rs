@@ -6,7 +6,7 @@ use crate::common::tenant::Tenant;
 #[test]
 fn a_tenant_stores_nothing_until_it_applies_a_starting_policy() {
     let setup = Setup {
-        limits: "require_policy = true",
+        protected: true,
         ..Setup::one_node()
     };
     run_with(setup, async |cluster| {
