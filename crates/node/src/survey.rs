@@ -60,7 +60,8 @@ pub async fn probe_all(
     Ok(rows.into_iter().zip(states).collect())
 }
 
-/// Returns the facts, unless no majority confirms this node's state or the cluster is not bootstrapped.
+/// Returns the facts that decide whether a node may stop, unless no majority confirms this node's state or the cluster
+/// is not bootstrapped.
 #[boxed]
 pub async fn current_facts(shared: &NodeContext, rollbacks: &Rollbacks) -> Result<Option<Facts>, Fault> {
     let Ok(groups) = shared.groups() else {
@@ -69,27 +70,24 @@ pub async fn current_facts(shared: &NodeContext, rollbacks: &Rollbacks) -> Resul
     if is_outdated(shared, &groups).await || !shared.has_genesis() {
         return Ok(None);
     }
-    let nodes = probe_all(shared, &groups, rollbacks).await?;
+    let mut nodes = probe_all(shared, &groups, rollbacks).await?;
+    for (_, state) in &mut nodes {
+        // A node with an expired certificate lives on its open connections. A restarted peer would refuse it.
+        state.take_if(|state| {
+            let left = state
+                .trust
+                .as_ref()
+                .and_then(|it| it.chain_seconds_left(env::now()));
+            left.is_some_and(|seconds| seconds <= 0)
+        });
+    }
     facts(shared, &groups, &nodes).await.map(Some)
 }
 
 /// Asks the responding nodes for their replicas, and combines that with the control group's state.
 #[boxed]
 pub async fn facts(shared: &NodeContext, groups: &Groups, nodes: &[Probed]) -> Result<Facts, Fault> {
-    // A node with an expired certificate lives on its open connections. A restarted peer would refuse it.
-    let is_certified = |state: &&PeerState| {
-        let left = state
-            .trust
-            .as_ref()
-            .and_then(|it| it.chain_seconds_left(env::now()));
-        left.is_none_or(|seconds| seconds > 0)
-    };
-    let states = Vec::from_iter(
-        nodes
-            .iter()
-            .filter_map(|(_, state)| state.as_ref())
-            .filter(is_certified),
-    );
+    let states = Vec::from_iter(nodes.iter().filter_map(|(_, state)| state.as_ref()));
     let roots = groups.control().with_view(|view| roots(view, &states))??;
     let settings = groups.table().map(|table| table.settings).unwrap_or_default();
     let members = nodes.iter().filter(|(row, _)| row.state.is_admitted());
