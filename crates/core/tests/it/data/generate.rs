@@ -290,11 +290,17 @@ fn batch() -> impl Strategy<Value = eunoe_core::data::Batch<'static>> {
     parts.prop_map(|(conversation, head, messages)| eunoe_core::data::Batch {
         conversation,
         expected_head: head.map(Seq),
-        messages: Vec::from_iter(
-            messages
-                .into_iter()
-                .map(|it| (Append { conversation, ..it }, AppendOptions::default())),
-        ),
+        messages: Vec::from_iter(messages.into_iter().map(|it| {
+            let sections = all_within(conversation, it.sections);
+            (
+                Append {
+                    conversation,
+                    sections,
+                    ..it
+                },
+                AppendOptions::default(),
+            )
+        })),
     })
 }
 
