@@ -7,6 +7,7 @@ set -euo pipefail
 trap 'tail -n 5 "$MACHINES"/*/root/var/log/eunoed.log >&2' ERR
 export EUNOE_CONTEXT=my-cluster/clients/operator/context.toml
 platform=(--context my-cluster/clients/platform-acme/context.toml --tenant acme)
+dpo=my-cluster/clients/dpo-acme/context.toml
 machines=(10.0.0.1 10.0.0.2 10.0.0.3)
 
 # The page's commands, by the number of their step.
@@ -52,16 +53,23 @@ restore() {
     for release in "${releases[@]}"; do wait "$release"; done
     on_all "${step[7]}"
     bash -c "${step[8]}"
+    EUNOE_CONTEXT=$dpo retry bash -c "${step[9]}"
 }
 
 eunoe setup cluster my-cluster --no-backup 10.0.0.1=de/fra/fra1 10.0.0.2=nl/ams/ams1 10.0.0.3=fr/par/par1
 eunoe setup client my-cluster --role platform --tenant acme
+eunoe setup client my-cluster --role dpo --tenant acme
 for id in 1 2 3; do
     printf '\n[backup]\nsite = "at/vie/vie9"\ninterval_s = 5\ndirectory = "/mnt/backup/eunoe"\n' \
         >>"my-cluster/node-$id/eunoed.toml"
     scp "my-cluster/node-$id/"* "root@10.0.0.$id:/etc/eunoe/"
 done
 on_all 'chown -R eunoe /etc/eunoe /mnt/backup && systemctl enable --now eunoed'
+cat >policy.toml <<'END'
+controller = {name = "Acme", contact = "privacy@acme.example"}
+purpose = [{name = "support", description = "Help", basis = "contract", categories = ["messages"]}]
+END
+retry eunoe policy apply policy.toml --context "$dpo" --role dpo --tenant acme
 retry eunoe conversation create "${platform[@]}" --ref ticket-1 --visitor visitor/1
 for last_id in 3 6; do
     retry eunoe append "${platform[@]}" --ref ticket-1 --from visitor --text "before $last_id" --request-id "$last_id"

@@ -42,7 +42,9 @@ pub(super) fn write(dir: &Path, setup: &Setup) -> io::Result<PathBuf> {
     let script = format!(
         "#!/bin/sh\nset -e\n{edit} \"$2\" | {issuer} | cat - '{}' | {settings} > \"$2.limited\"\n\
          if [ -f {of_node} ]; then cat {of_node} >> \"$2.limited\"; fi\n\
-         if '{eunoed}' --version 2>&1 | grep -q ' 0\\.[0-4]\\.'; then sed -i -E '{FOR_OLDER}' \"$2.limited\"; fi\n\
+         if '{eunoed}' --version 2>&1 | grep -q ' 0\\.[0-4]\\.'; then\n\
+         sed -E '{FOR_OLDER}' \"$2.limited\" > \"$2.older\"\n\
+         exec {within}'{eunoed}' --config \"$2.older\"\nfi\n\
          exec {within}'{eunoed}' --config \"$2.limited\"\n",
         limits.display(),
         eunoed = setup.eunoed.display()
