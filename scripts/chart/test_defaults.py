@@ -154,16 +154,21 @@ class Velero(ChartTest):
             volumes = f"$(kubectl -n default get pvc {claims} --no-headers -o custom-columns=:spec.volumeName)"
             return f"kubectl label --overwrite persistentvolume {volumes} velero.io/exclude-from-backup=true"
 
-        self.assertIn(f"Run this now: {command(1, 2, 3)}", install_notes(WITH_VELERO))
-        self.assertIn(f"Run this now: {command(3)}", install_notes(WITH_VELERO | labelled("true", "true")))
+        self.assertNotIn("Velero", install_notes(WITH_VELERO))
         self.assertIn(f"installs Velero: {command(2, 3)}", install_notes(RETAINING | labelled("true", None)))
         excluded = WITH_VELERO | labelled("true", "true", "true")
         self.assertNotIn("Velero", install_notes(excluded))
-        self.assertIn(command(1, 2, 3), install_notes(excluded, storage={"retained": True, "checkRetention": False}))
+        unchecked = install_notes(excluded, storage={"retained": True, "checkRetention": False})
+        self.assertIn(f"Run this now: {command(1, 2, 3)}", unchecked)
 
-    def test_argo_cd_which_shows_no_notes_learns_of_the_label(self) -> None:
-        with self.assertRaisesRegex(Refused, "Velero is installed, so also give each volume the label"):
-            helm("template", "chats", "helm/eunoe", "--api-versions=velero.io/v1", values={"storage": {}})
+    def test_the_jobs_may_label_volumes_only_where_it_is_installed(self) -> None:
+        def grants_patch(*options: str, **storage: bool) -> bool:
+            rendered = helm("template", "chats", "helm/eunoe", *options, values={"storage": {"retained": True} | storage})
+            return "resources: [persistentvolumes], verbs: [patch]" in rendered
+
+        self.assertTrue(grants_patch("--api-versions=velero.io/v1"))
+        self.assertFalse(grants_patch("--api-versions=velero.io/v1", checkRetention=False))
+        self.assertFalse(grants_patch())
 
 
 class Backups(ChartTest):

@@ -79,6 +79,7 @@ STEPS = [
     Step("defaults-install", defaults.install, "defaults", installs=True),
     Step("defaults-velero", defaults.exclude_from_velero, "defaults"),
     Step("defaults-doctor", defaults.pass_doctor, "defaults"),
+    Step("defaults-policy", defaults.require_policy, "policy", installs=True),
     Step("recommended", recommended.install, "recommended", installs=True),
     Step("replicas-install", replicas.install, "replicas", installs=True),
     Step("replicas-grow", replicas.grow, "replicas"),

@@ -12,6 +12,7 @@ use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::https;
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::core::v1::Node;
+use k8s_openapi::api::core::v1::PersistentVolume;
 use kube::api::{
     ApiResource, DeleteParams, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams, PostParams,
 };
@@ -49,6 +50,13 @@ impl Api {
         Objects {
             api: kube::Api::namespaced(self.client.clone(), &self.namespace),
             path: K::url_path(&(), None),
+        }
+    }
+
+    pub(super) fn volumes(&self) -> Objects<PersistentVolume> {
+        Objects {
+            api: kube::Api::all(self.client.clone()),
+            path: PersistentVolume::url_path(&(), None),
         }
     }
 
@@ -123,8 +131,8 @@ impl<K: Clone + Debug + Serialize + DeserializeOwned> Objects<K> {
         patched.ok_or_else(|| Failure::local(format!("{}/{name} does not exist", self.plural())))
     }
 
-    pub(super) async fn patch_if_present(&self, name: &str, changes: &Value) -> Result<(), Failure> {
-        self.merge(name, changes, &PatchParams::default()).await.map(drop)
+    pub(super) async fn patch_if_present(&self, name: &str, changes: &Value) -> Result<Option<K>, Failure> {
+        self.merge(name, changes, &PatchParams::default()).await
     }
 
     /// Returns what [`Objects::patch`] would store, or `None` if the object does not exist.

@@ -36,6 +36,8 @@ pub(super) struct Release {
     pub(super) operator_key_generation: u32,
     /// Whether the nodes refuse a tenant without a processing policy.
     pub(super) requires_policy: bool,
+    /// Whether the jobs may label PersistentVolumes, which belong to no namespace.
+    pub(super) labels_volumes: bool,
     /// The authorities that nodes and clients trust, in PEM. If it is empty, they trust their Secrets' `ca.crt`.
     pub(super) trust_bundle: String,
     pub(super) replicas: Option<Replicas>,

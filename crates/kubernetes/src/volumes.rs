@@ -71,15 +71,19 @@ pub(super) async fn grow(manager: &Manager, id: u64) -> Result<(), Failure> {
     .await
 }
 
-/// Makes Velero skip the claims, because a snapshot of a vault undoes erasures. A StatefulSet's claim template is
-/// immutable, so the chart cannot set the label.
+/// Makes Velero skip the claims and their volumes, because a snapshot of a vault undoes erasures. A StatefulSet's claim
+/// template is immutable, so the chart cannot set the label.
 pub(super) async fn exclude_from_snapshots(manager: &Manager) -> Result<(), Failure> {
     let label = json!({"metadata": {"labels": {"velero.io/exclude-from-backup": "true"}}});
     let claims = manager.api.of::<PersistentVolumeClaim>();
     for id in manager.record.nodes.keys() {
-        claims
+        let claim = claims
             .patch_if_present(&manager.release.claim(*id), &label)
             .await?;
+        let volume = claim.and_then(|claim| claim.spec?.volume_name);
+        if let Some(volume) = volume.filter(|_| manager.release.labels_volumes) {
+            manager.api.volumes().patch(&volume, &label).await?;
+        }
     }
     Ok(())
 }

@@ -60,6 +60,7 @@ argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
 {{- if (.Values.replicas).count }}{{ $_ := set $release "replicas" .Values.replicas }}{{ end }}
 {{- if .Values.recommended }}{{ $_ := set $release "recommended" true }}{{ end }}
 {{- $_ := set $release "requiresPolicy" (not (empty (include "eunoe.requiresPolicy" .))) }}
+{{- if include "eunoe.labelsVolumes" . }}{{ $_ := set $release "labelsVolumes" true }}{{ end }}
 {{- if kindIs "string" .Values.leaderSite }}{{ $_ := set $release "leaderSite" .Values.leaderSite }}{{ end }}
 {{- $_ := set $release "storageSize" .Values.storage.size }}
 {{- $_ := set $release "stepTimeoutSeconds" ($automation.stepTimeoutSeconds | default 240) }}

@@ -20,6 +20,21 @@
 {{- $_ := set $annotations "argocd.argoproj.io/hook-delete-policy" "BeforeHookCreation,HookSucceeded,HookFailed" }}
 # These rights exist only while the jobs run.
 {{ include "eunoe.account" (list . $account $annotations (include "eunoe.hookRules" . | fromYamlArray)) }}
+{{- if include "eunoe.labelsVolumes" . }}
+{{- $name := printf "eunoe:%s:%s" .Release.Namespace $account }}
+{{- $metadata := dict "name" $name "labels" (include "eunoe.hookLabels" (list . "job") | fromYaml) "annotations" $annotations }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {{- toYaml $metadata | nindent 2 }}
+rules: [{apiGroups: [""], resources: [persistentvolumes], verbs: [patch]}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {{- toYaml $metadata | nindent 2 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ quote $name }}}
+subjects: [{kind: ServiceAccount, name: {{ $account }}, namespace: {{ .Release.Namespace | quote }}}]
+{{- end }}
 {{- /*
 The configuration checks have the weight 0. Argo CD starts PostSync only when all pods are ready, and a new or broken
 one needs `finish` for that, so `finish` runs in the wave of the StatefulSets.

@@ -30,7 +30,7 @@
   {{- range $volumes }}{{ if and .name (not .isExcluded) }}{{ $copied = append $copied .name }}{{ end }}{{ end }}
   {{- if $copied }}
     {{- $problems = append $problems (printf "Velero can snapshot some volumes, and a copy of a vault undoes erasures. Delete any snapshots of them, run this, and try again: %s" (include "eunoe.excludeCommand" (join " " $copied))) }}
-  {{- else if not $retention }}
+  {{- else if not (or $retention (include "eunoe.labelsVolumes" .)) }}
     {{- $problems = append $problems "Velero is installed, so also give each volume the label velero.io/exclude-from-backup=true as soon as it exists. A copy of a vault undoes erasures." }}
   {{- end }}
 {{- end }}

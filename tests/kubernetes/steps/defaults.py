@@ -70,5 +70,22 @@ def exclude_from_velero(release: Release) -> None:
         disaster.run_documented("kubectl label", namespace=namespace.name, claims=claims)
         with release.without_restart():
             release.upgrade(release.values())
+        values = release.values()
+        release.upgrade(values | {"nodes": values["nodes"] + release.new_nodes(1)})
+        added = namespace.kubectl("get", "pvc", claim_name(max(release.ids())), "--output=jsonpath={.spec.volumeName}")
+        labels = json.loads(namespace.kubectl("get", "persistentvolume", added, "--output=json"))["metadata"]["labels"]
+        check(labels.get("velero.io/exclude-from-backup") == "true", "the jobs have not labelled a new volume")
     finally:
         namespace.kubectl("delete", "crd", "backups.velero.io")
+
+
+def require_policy(release: Release) -> None:
+    """The first job names a tenant that the new nodes would refuse."""
+    release.state["values"] = installation.first_values(release)
+    strict = backup.with_destination(release)
+    release.deploy("install", strict | {"config": backup.CONFIG + "[limits]\nrequire_policy = false\n"}, "--wait")
+    release.check_serving()
+    create_conversations(release)
+    check_refused(release, strict, "a tenant without a policy", "have no processing policy")
+    release.apply_policy()
+    release.upgrade(strict)
