@@ -368,7 +368,7 @@ fn root_store(certificates: &[CertificateDer<'static>]) -> Result<RootCertStore,
 }
 
 /// The earliest expiry among these certificates.
-fn earliest_expiry(chain: &[CertificateDer<'_>]) -> Result<SystemTime, IdentityError> {
+pub(super) fn earliest_expiry(chain: &[CertificateDer<'_>]) -> Result<SystemTime, IdentityError> {
     let expires = chain.iter().map(|certificate| identity::expiry(certificate));
     let expires = expires.collect::<Result<Vec<_>, _>>()?;
     expires.into_iter().min().ok_or(IdentityError::Malformed)

@@ -47,11 +47,11 @@ pub(super) fn describe(
         let seconds = time.duration_since(UNIX_EPOCH).ok()?.as_secs();
         Some(TimeMs(seconds.saturating_mul(1_000)))
     };
-    let own_expires = chain.iter().filter_map(|it| identity::expiry(it).ok()).min();
+
     Some(Trust {
         issuer,
         expires: in_ms(expires)?,
-        own_expires: own_expires.and_then(in_ms),
+        own_expires: super::material::earliest_expiry(chain).ok().and_then(in_ms),
         trusted: keys(authorities).into_iter().take(TRUSTED_MAX).collect(),
     })
 }
