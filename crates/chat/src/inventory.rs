@@ -2,10 +2,9 @@
 //! until each cell has a handler or a reason, and a new collection or part until it names its kind. The scripted test
 //! `rights::values` checks the cells with a marker.
 
+use Duty::{By, No};
 use eunoe_core::record::Collection;
 use eunoe_proto::rights::MovePart;
-
-use Duty::{By, No};
 
 macro_rules! values {
     ($($(#[$doc:meta])* $value:ident = $name:literal,)*) => {
@@ -94,6 +93,8 @@ pub enum Mask {
     Text,
     /// In the strings of a JSON document.
     JsonStrings,
+    /// As JSON or else as text, if it is either, whatever its media type says.
+    JsonOrText,
 }
 
 /// How a DPO's lookup compares the value.
@@ -189,7 +190,8 @@ impl Value {
             Self::Text | Self::AttachmentName | Self::Title => (text, contains, Purpose, every, journal, line, content),
             Self::Note | Self::Label | Self::Field => (text, contains, Purpose, by_staff, journal, line, content),
             Self::AgentItem | Self::Annotation => (json, contains, Purpose, every, journal, line, content),
-            Self::Data | Self::Attachment => (No(OPAQUE), No(OPAQUE), Purpose, every, journal, line, content),
+            Self::Data => (By(Mask::JsonOrText), No(OPAQUE), Purpose, every, journal, line, content),
+            Self::Attachment => (No(OPAQUE), No(OPAQUE), Purpose, every, journal, line, content),
             Self::ExternalRef => (No(IDENTIFIER), contains, Conversation, every, No(UNCHANGED), line, content),
             Self::Reference => (No(IDENTIFIER), equals, Person, every, No(UNCHANGED), line, rights),
             Self::Link => (No(IDENTIFIER), equals, Person, every, control, line, rights),

@@ -48,14 +48,29 @@ fn mask_content(content: &mut PartContent) -> u32 {
         PartContent::Text(text) | PartContent::Attachment { name: text, .. } => {
             Masking(true).text(kind, text)
         }
-        PartContent::Data { value, .. } if kind.duties().mask == Duty::By(Mask::JsonStrings) => {
-            let mut json = value.to_vec();
-            let count = json_numbers::mask(&mut json);
-            *value = json.into();
+        PartContent::Data { value, .. } => {
+            let mut bytes = value.to_vec();
+            let is_json = kind.duties().mask == Duty::By(Mask::JsonStrings)
+                || (matches!(bytes.trim_ascii_start().first(), Some(b'{' | b'[' | b'"'))
+                    && serde_json::from_slice::<serde::de::IgnoredAny>(&bytes).is_ok());
+            let count = match is_json {
+                true => json_numbers::mask(&mut bytes),
+                false => mask_if_text(&mut bytes),
+            };
+            *value = bytes.into();
             count
         }
-        PartContent::Data { .. } | PartContent::Quote(_) => 0,
+        PartContent::Quote(_) => 0,
     }
+}
+
+fn mask_if_text(bytes: &mut Vec<u8>) -> u32 {
+    let Ok(mut text) = str::from_utf8(bytes).map(str::to_owned) else {
+        return 0;
+    };
+    let count = mask(&mut text);
+    *bytes = text.into_bytes();
+    count
 }
 
 /// Whether one part is the masked form of the other. A retry may be masked differently from its first attempt,
@@ -84,6 +99,25 @@ mod tests {
             .map(|it| PartContent::Text(it.into()));
         assert!(differ_by_masking(&plain, &masked) && differ_by_masking(&masked, &plain));
         assert!(!differ_by_masking(&plain, &other));
+    }
+
+    #[test]
+    fn data_is_masked_as_json_or_text_whatever_its_type() {
+        for (plain, masked) in [
+            (
+                r#"{"n":4111111111111111,"s":"4111111111111111"}"#,
+                r#"{"n":4111111111111111,"s":"************1111"}"#,
+            ),
+            ("[card] 4111111111111111", "[card] ************1111"),
+        ] {
+            let data = |text: &str| PartContent::Data {
+                content_type: "application/octet-stream".into(),
+                value: text.as_bytes().to_vec().into(),
+            };
+            let mut content = data(plain);
+            assert_eq!(mask_content(&mut content), 1);
+            assert!(content.is_same(&data(masked)));
+        }
     }
 
     #[test]
