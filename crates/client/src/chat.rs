@@ -86,6 +86,7 @@ impl Client {
         }
         let hint_key = HintKey::of(&message.conversation_id);
         let request = AppendMessageRequest {
+            as_visitor: false,
             tenant: self.tenant().to_owned(),
             message: Some(message),
         };

@@ -156,6 +156,7 @@ pub fn support(
 /// Identifies a conversation by its server-assigned id.
 pub fn by_id(id: impl Into<String>) -> ConversationName {
     ConversationName {
+        as_visitor: String::new(),
         name: Some(conversation_name::Name::Id(id.into())),
     }
 }
@@ -163,6 +164,7 @@ pub fn by_id(id: impl Into<String>) -> ConversationName {
 /// Identifies a conversation by the tenant's own reference.
 pub fn by_ref(external_ref: impl Into<String>) -> ConversationName {
     ConversationName {
+        as_visitor: String::new(),
         name: Some(conversation_name::Name::ExternalRef(external_ref.into())),
     }
 }

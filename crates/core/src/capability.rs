@@ -132,6 +132,10 @@ capabilities! {
     19 {
         /// A person counts once in an hour against their tenant's budget.
         ChargesByPerson,
+        /// A position names its cluster.
+        NamedPositions,
+        /// A new tenant's references are compared in their canonical form.
+        CanonicalReferences,
     }
 }
 

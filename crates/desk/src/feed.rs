@@ -62,6 +62,12 @@ impl Feed {
         }
     }
 
+    /// Goes back to the first change of each data group.
+    pub(crate) fn rewind(&mut self) {
+        self.position.changes.fill(0);
+        self.drained.fill(0);
+    }
+
     pub(crate) fn with_batch(self, batch: usize) -> Self {
         Self { batch, ..self }
     }

@@ -2,6 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use eunoe_chat::call::cluster_tag::ClusterTag;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::Groups;
 use eunoe_core::control::{self, VisibilityChange};
@@ -15,6 +16,7 @@ const FORMAT_WITH_JOURNAL: u8 = 2;
 /// What a watcher has seen.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Position {
+    pub(crate) cluster: ClusterTag,
     pub(crate) incarnation: Incarnation,
     /// The number of the tenant's erasures.
     pub(crate) erasures: u64,
@@ -80,6 +82,7 @@ impl Position {
     }
 
     pub(crate) fn write(&self, e: &mut Encoder) {
+        self.cluster.write(e);
         e.u8(self.journal.map_or(FORMAT, |_| FORMAT_WITH_JOURNAL))
             .varint(self.incarnation.0.into())
             .varint(self.erasures)
@@ -99,8 +102,13 @@ impl Position {
     }
 
     pub(crate) fn read(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        let format = d.u8()?;
+        Self::read_after(d.u8()?, d)
+    }
+
+    pub(crate) fn read_after(first_byte: u8, d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        let (cluster, format) = ClusterTag::read(first_byte, d)?;
         Ok(Self {
+            cluster,
             incarnation: Incarnation(d.varint_u32()?),
             erasures: d.varint()?,
             rule_change: d.varint()?,
@@ -153,6 +161,7 @@ impl Position {
         if self.changes.is_empty() {
             return Err(invalid());
         }
+        self.cluster = now.cluster;
         let map = groups.shards();
         index::extend(&map, &mut self.changes);
         index::extend(&map, &mut now.changes);
@@ -174,9 +183,11 @@ impl DeskService {
             kid: Kid([u8::MAX; 16]),
         };
         let incarnation = self.context.incarnation(self.context.groups.last_recovery())?;
+        let cluster = self.context.cluster_tag()?;
         Ok(control.with_view(|view| {
             let newest = control::erasures_of(view, &tenant, None, 1)?;
             Ok::<_, Fault>(Position {
+                cluster,
                 incarnation,
                 erasures: newest.first().map_or(0, |(_, row)| row.number + 1),
                 rule_change: control::last_rule_change(view)?,

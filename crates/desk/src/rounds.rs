@@ -88,7 +88,10 @@ impl Rounds {
         let mut reload = false;
         let mut is_at_end = self.feed.read_data(desk, is_thorough, &mut found).await?;
         let affected = self.affected(desk, &mut reload).await?;
-        is_at_end &= self.feed.read_journal(desk, self.wanted, &mut found).await?;
+        is_at_end &= match self.wanted {
+            Journalled::All => self.read_journal_and_settings(desk, &from, &mut found).await?,
+            Journalled::Reinstated => self.feed.read_journal(desk, self.wanted, &mut found).await?,
+        };
         let numbers = found.into_iter().map(|(id, source)| match source {
             Source::Data(number) => (id, Some(number)),
             Source::Journal(_) => (id, None),
@@ -112,6 +115,34 @@ impl Rounds {
             is_at_end,
             newest: Weak::new(),
         })
+    }
+
+    /// The journal has no entry for a change of the tenant's settings, which can make any conversation readable again. All
+    /// of them are therefore named again.
+    async fn read_journal_and_settings(
+        &mut self,
+        desk: &DeskService,
+        from: &Position,
+        found: &mut Found,
+    ) -> ApiResult<bool> {
+        let now = desk.watch_position(self.feed.tenant, Vec::new())?;
+        let is_at_end = self.feed.read_journal(desk, Journalled::All, found).await?;
+        if now.rule_change == from.rule_change {
+            return Ok(is_at_end);
+        }
+        desk.context.keys.barrier().await?;
+        let settings_index = desk.gate.rules(self.feed.tenant)?.settings_index;
+        if from
+            .journal
+            .is_some_and(|place| place.entry.index < settings_index)
+        {
+            self.feed.rewind();
+        }
+        if is_at_end {
+            // Otherwise each later change of any tenant would find these settings again.
+            self.feed.position.advance_in_journal(now.journal);
+        }
+        Ok(is_at_end)
     }
 
     /// Advances through the erasures and changes of status, and returns the conversations that they affect. If

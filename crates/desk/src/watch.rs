@@ -121,6 +121,7 @@ impl InboxWatches {
         let mut position = desk.watch_position(tenant, changes)?;
         if !request.position.is_empty() {
             let given = Position::decode(&request.position)?;
+            desk.context.check_cluster(given.cluster)?;
             desk.context
                 .check_incarnation(given.incarnation, desk.context.groups.last_recovery())?;
             position = given.resumed(position, &desk.context.groups)?;
@@ -305,21 +306,34 @@ fn was_reported(desk: &DeskService, position: &Position, change: &Change) -> boo
         .is_some_and(|(number, last)| number <= *last)
 }
 
+impl DeskService {
+    /// Returns the head of a conversation that the tenant may read for a purpose.
+    pub(crate) async fn readable_head(
+        &self,
+        tenant: &TenantId,
+        id: ConversationId,
+        purpose: &str,
+    ) -> ApiResult<Option<HeadRow>> {
+        let tenant = self.context.known_tenant(tenant).await?;
+        match self.admitted(&tenant, &Reader::Tenant, &id, purpose).await? {
+            Some(_) => Ok(self.context.groups.of(&id).ask(HeadOf(id)).await?),
+            None => Ok(None),
+        }
+    }
+}
+
 async fn report_head(
     desk: &DeskService,
     inbox: &Inbox,
     id: ConversationId,
     changes: &mut InboxChanges,
 ) -> ApiResult<()> {
-    let tenant = desk.context.known_tenant(&inbox.tenant_id).await?;
-    if desk
-        .admitted(&tenant, &Reader::Tenant, &id, &inbox.filter.purpose)
+    if let Some(row) = desk
+        .readable_head(&inbox.tenant_id, id, &inbox.filter.purpose)
         .await?
-        .is_some()
     {
-        let row = desk.context.groups.of(&id).ask(HeadOf(id)).await?;
         let incarnation = desk.context.incarnation(desk.context.groups.recovery_of(&id))?;
-        changes.heads.extend(row.map(|row| head(id, &row, incarnation)));
+        changes.heads.push(head(id, &row, incarnation));
     } else if desk.context.keys.key(id.kid())?.is_none() {
         changes.erased.push(id);
     }

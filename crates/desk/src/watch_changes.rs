@@ -4,8 +4,11 @@ use std::sync::Arc;
 
 use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::{Caller, Reader};
+use eunoe_chat::wire::timestamp;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::env;
 use eunoe_proto::desk::{ChangedConversation, WatchChangesRequest, WatchChangesResponse};
+use eunoe_types::TimeMs;
 use eunoe_types::{ConversationId, DecodeError, Decoder, ErrorCode, Kid, TenantId};
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tokio::time::Instant;
@@ -14,8 +17,32 @@ use super::DeskService;
 use super::feed::{Feed, Found, HEARTBEAT, INTERVAL, Journalled, Source};
 use super::position::{self, Position, read_numbers, write_numbers};
 
-/// It differs from the formats of an inbox's position.
+/// These differ from the formats of an inbox's position.
 const FORMAT: u8 = 3;
+const FORMAT_WITH_START: u8 = 5;
+/// How far the clock that dates a message may be behind this node's.
+const SKEW_MS: u64 = 60_000;
+
+/// Where the messages start for a caller that does not want them all.
+#[derive(Clone, Copy)]
+struct Start {
+    since: TimeMs,
+    /// Replaces `since` after a reset, so that a bot does not answer the messages that it has handled.
+    after_reset: TimeMs,
+}
+
+impl Start {
+    fn at(since: TimeMs) -> Self {
+        Self {
+            since,
+            after_reset: since,
+        }
+    }
+}
+
+fn shortly_before_now() -> TimeMs {
+    TimeMs(env::now().0.saturating_sub(SKEW_MS))
+}
 
 /// Identifies the rules that apply to a whole tenant.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -28,40 +55,57 @@ struct TenantRules {
 
 /// A caller's position.
 struct Saved {
-    tenant: Kid,
-    rules: TenantRules,
+    /// `None` in a position of an inbox.
+    issuer: Option<(Kid, TenantRules)>,
+    start: Option<Start>,
     position: Position,
     /// How far the listing of all conversations has come in each data group. Empty if there is none.
     relisted: Vec<u64>,
 }
 
 impl Saved {
-    fn encode(&self) -> String {
-        position::encode_token(|e| {
-            e.u8(FORMAT).fixed(self.tenant.as_bytes());
-            e.varint(self.rules.version).u8(self.rules.is_blocked.into());
-            self.position.write(e);
-            write_numbers(e, &self.relisted);
+    fn read(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        let format = d.u8()?;
+        if ![FORMAT, FORMAT_WITH_START].contains(&format) {
+            return Ok(Self {
+                issuer: None,
+                start: None,
+                position: Position::read_after(format, d)?,
+                relisted: Vec::new(),
+            });
+        }
+        let tenant = Kid(d.array()?);
+        let rules = TenantRules {
+            version: d.varint()?,
+            is_blocked: d.flag()?,
+        };
+        let mut start = None;
+        if format == FORMAT_WITH_START {
+            start = Some(Start {
+                since: TimeMs(d.varint()?),
+                after_reset: TimeMs(d.varint()?),
+            });
+        }
+        Ok(Self {
+            issuer: Some((tenant, rules)),
+            start,
+            position: Position::read(d)?,
+            relisted: read_numbers(d)?,
         })
     }
 
-    fn read(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        match d.u8()? {
-            FORMAT => Ok(Self {
-                tenant: Kid(d.array()?),
-                rules: TenantRules {
-                    version: d.varint()?,
-                    is_blocked: d.flag()?,
-                },
-                position: Position::read(d)?,
-                relisted: read_numbers(d)?,
-            }),
-            unknown => Err(DecodeError::UnknownTag(unknown)),
-        }
+    /// Whether its numbers mean the same in this tenant's present data.
+    fn belongs_to(&self, tenant: Kid, now: &Position) -> bool {
+        self.issuer.is_none_or(|(own, _)| own == tenant)
+            && self.position.incarnation == now.incarnation
+            && self.position.cluster.may_be(now.cluster)
     }
 }
 
 struct Watch {
+    start: Option<Start>,
+    /// Whether conversations were named since `start` was last advanced.
+    has_named: bool,
     desk: Arc<DeskService>,
     tenant_id: TenantId,
     purpose: String,
@@ -102,7 +146,8 @@ impl DeskService {
                 "changes need the role platform",
             ));
         }
-        let saved = Some(&request.position).filter(|token| !token.is_empty());
+        let saved =
+            Some(&request.position).filter(|token| !token.is_empty() && token.parse::<u64>().is_err());
         let saved = saved
             .map(|token| position::decode_token(token, Saved::read))
             .transpose()?;
@@ -130,7 +175,11 @@ impl DeskService {
             Some(_) => self.context.known_tenant(tenant_id).await?.key().kid(),
         };
         let now = self.watch_position(tenant, changes)?;
+        let starts_now = request.from_now && request.position.is_empty();
+        let since = request.position.parse().ok().map(TimeMs);
         let mut watch = Watch {
+            start: since.or(starts_now.then(shortly_before_now)).map(Start::at),
+            has_named: false,
             desk: Arc::clone(self),
             tenant_id: tenant_id.clone(),
             purpose: request.purpose,
@@ -142,8 +191,13 @@ impl DeskService {
             due: Instant::now(),
             is_caught_up: false,
         };
-        match saved.filter(|it| (it.tenant, it.position.incarnation) == (tenant, now.incarnation)) {
+        match saved {
+            None if starts_now => {}
             None => watch.relist(),
+            Some(saved) if !saved.belongs_to(tenant, &now) => {
+                watch.start = saved.start.map(|start| Start::at(start.after_reset));
+                watch.relist();
+            }
             Some(saved) if saved.position.journal.is_none() => return Err(position::invalid()),
             Some(saved) => {
                 let groups = &self.context.groups;
@@ -155,7 +209,8 @@ impl DeskService {
                     watch.relisting = Some(Feed::new(tenant, relisted.resumed(now.clone(), groups)?));
                 }
                 watch.feed = Feed::new(tenant, saved.position.resumed(now, groups)?);
-                watch.rules = saved.rules;
+                watch.rules = saved.issuer.map_or(watch.rules, |(_, rules)| rules);
+                watch.start = saved.start;
                 watch.is_reset = false;
             }
         }
@@ -183,19 +238,32 @@ impl Watch {
             let reload = self.follow_rules()?;
             let is_idle = found.is_empty() && !reload && self.relisting.is_none();
             let has_caught_up = is_idle && !std::mem::replace(&mut self.is_caught_up, true);
+            self.advance_start(is_idle);
             let conversations = self.with_purpose(found).await?;
+            self.has_named |= !conversations.is_empty();
             if is_due || has_caught_up || reload || !conversations.is_empty() {
                 return Ok(WatchChangesResponse {
                     conversations,
                     reload,
                     reset: std::mem::take(&mut self.is_reset),
-                    position: self.saved().encode(),
+                    position: self.encode_position()?,
+                    since_time: self.start.map(|start| timestamp(start.since)),
                     caught_up: self.is_caught_up,
                 });
             }
             if is_idle {
                 tokio::time::sleep(INTERVAL).await;
             }
+        }
+    }
+
+    /// Notes the time up to which everything was reported. An idle caller's position stays the same.
+    fn advance_start(&mut self, is_idle: bool) {
+        if let Some(start) = &mut self.start
+            && is_idle
+            && std::mem::take(&mut self.has_named)
+        {
+            start.after_reset = start.since.max(shortly_before_now());
         }
     }
 
@@ -241,17 +309,26 @@ impl Watch {
         for (id, source) in found {
             let cached = self.desk.conversations.cached(&id).await?;
             // The caller may have a copy of one that is no longer stored.
-            if cached.is_none_or(|it| it.purposes.contains(&self.purpose)) {
-                named.push(self.name(id, source));
+            if self.purpose.is_empty() || cached.is_none_or(|it| it.purposes.contains(&self.purpose)) {
+                let head = match self.rules.is_blocked {
+                    true => None,
+                    false => {
+                        self.desk
+                            .readable_head(&self.tenant_id, id, &self.purpose)
+                            .await?
+                    }
+                };
+                named.push(self.name(id, source, head.map_or(0, |head| head.last_seq.0)));
             }
         }
         Ok(named)
     }
 
-    fn name(&self, id: ConversationId, source: Source) -> ChangedConversation {
+    fn name(&self, id: ConversationId, source: Source, head_seq: u64) -> ChangedConversation {
         let incarnation = self.feed.position.incarnation.0;
         ChangedConversation {
             conversation_id: id.to_string(),
+            head_seq,
             change_id: match source {
                 Source::Data(number) => format!("{incarnation}-d{number}-{}", self.rules.version),
                 Source::Journal(index) => format!("{incarnation}-c{index}"),
@@ -259,13 +336,21 @@ impl Watch {
         }
     }
 
-    fn saved(&self) -> Saved {
-        let relisted = self.relisting.as_ref().map(|it| it.position.changes.clone());
-        Saved {
-            tenant: self.feed.tenant,
-            rules: self.rules,
-            position: self.feed.position.clone(),
-            relisted: relisted.unwrap_or_default(),
-        }
+    fn encode_position(&self) -> ApiResult<String> {
+        let position = Position {
+            cluster: self.desk.context.cluster_tag()?,
+            ..self.feed.position.clone()
+        };
+        let relisted = self.relisting.as_ref().map_or(&[][..], |it| &it.position.changes);
+        Ok(position::encode_token(|e| {
+            e.u8(self.start.map_or(FORMAT, |_| FORMAT_WITH_START));
+            e.fixed(self.feed.tenant.as_bytes());
+            e.varint(self.rules.version).u8(self.rules.is_blocked.into());
+            if let Some(start) = self.start {
+                e.varint(start.since.0).varint(start.after_reset.0);
+            }
+            position.write(e);
+            write_numbers(e, relisted);
+        }))
     }
 }

@@ -34,11 +34,13 @@ const QUOTE_LOST: &str = "quotes a turn that was left out, so the quotation is s
 const ROOT_LOST: &str = "has a reply to a turn that was left out, so the reply is stored without a parent";
 const ANNOTATION_LOST: &str = "has an annotation of a turn that was left out, so it is left out too";
 /// Reasons that concern one conversation, so that other lines can still succeed.
-const LINE_REASONS: [&str; 9] = [
+const LINE_REASONS: [&str; 11] = [
     "CONSENT_REQUIRED",
     "CONVERSATION_CLOSED",
     "CONVERSATION_DIFFERS",
     "ERASED",
+    "MESSAGE_REDACTED",
+    "PARENT_IS_PRIVATE",
     "PURPOSE_ENDED",
     "PURPOSE_NOT_ALLOWED",
     "REQUEST_ID_REUSED",
@@ -186,8 +188,11 @@ impl CreatedChat {
                     *id = Some(ack.message_id);
                 }
             }
-            // That other turn was stored by an earlier import and has expired since, so its id is unknown.
-            Err(error) if error.reason == "REQUEST_ID_REUSED" && sent.loss.is_some() => {
+            // An earlier import has stored it. It was edited since, or a turn that it names has expired.
+            Err(error)
+                if error.reason == "EDITED_SINCE"
+                    || (error.reason == "REQUEST_ID_REUSED" && sent.loss.is_some()) =>
+            {
                 tally.message_acked(true, sent.attachments, 0);
                 self.acknowledge(true);
             }

@@ -45,8 +45,4 @@ pub struct ChangesArgs {
     /// File in which the relay saves its position. If it does not exist, the relay starts now
     #[arg(long, value_name = "FILE")]
     pub(crate) position_file: PathBuf,
-    /// Also report erasures, expiry, restrictions and their ends, for a receiver that keeps a copy. It needs --purpose
-    /// and a position file of its own
-    #[arg(long)]
-    pub(crate) all_changes: bool,
 }

@@ -28,9 +28,6 @@ const TENANT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Relays until SIGTERM, SIGINT or the status 410.
 pub async fn run(global: &Global, arguments: ChangesArgs) -> Result<(), Failure> {
-    if arguments.all_changes && global.purpose.is_empty() {
-        return Err(Failure::usage("--all-changes needs --purpose"));
-    }
     let mut stop_signals = StopSignals::of_service()?;
     let endpoint = Endpoint::new(&arguments.endpoint, global.output)?;
     tokio::select! {
@@ -68,11 +65,7 @@ async fn relay(global: &Global, arguments: &ChangesArgs, endpoint: &Endpoint) ->
         has_waited: false,
     };
     loop {
-        let result = match arguments.all_changes {
-            true => Box::pin(relay.all_changes()).await,
-            false => Box::pin(relay.messages()).await,
-        };
-        match result {
+        match Box::pin(relay.follow()).await {
             Err(Failure::Client { error, .. }) if is_unknown_tenant(&error) && relay.saved.is_empty() => {
                 if !std::mem::replace(&mut relay.has_waited, true) {
                     output::warn(
@@ -82,7 +75,7 @@ async fn relay(global: &Global, arguments: &ChangesArgs, endpoint: &Endpoint) ->
                 }
                 sleep(TENANT_INTERVAL).await;
             }
-            Err(Failure::Client { error, .. }) if is_unknown_tenant(&error) && arguments.all_changes => {
+            Err(Failure::Client { error, .. }) if is_unknown_tenant(&error) => {
                 relay.deliver_for_all("RESET").await?;
                 return Err(Failure::local(
                     "the tenant was erased; delete the position file to wait for a new one",
@@ -104,27 +97,7 @@ struct Relay<'a> {
 }
 
 impl Relay<'_> {
-    async fn messages(&mut self) -> Result<(), Failure> {
-        let mut watch = self.client.watch_heads(self.purpose, self.saved.clone());
-        if self.has_waited {
-            watch = watch.including_existing();
-        }
-        while let Some(response) = Box::pin(watch.next()).await {
-            let response = response?;
-            for head in response.heads.iter().filter(|head| head.head_seq > 0) {
-                let id = match head.change_id.is_empty() {
-                    true => format!("{}-{}", head.conversation_id, head.head_seq),
-                    false => format!("{}-{}", head.conversation_id, head.change_id),
-                };
-                let details = json!({"conversation": head.conversation_id, "head_seq": head.head_seq});
-                self.deliver(&id, "MESSAGES", details).await?;
-            }
-            self.save(response.position)?;
-        }
-        Ok(())
-    }
-
-    async fn all_changes(&mut self) -> Result<(), Failure> {
+    async fn follow(&mut self) -> Result<(), Failure> {
         let mut watch = self.client.watch_changes(WatchChangesRequest {
             purpose: self.purpose.to_owned(),
             position: self.saved.clone(),
@@ -140,8 +113,8 @@ impl Relay<'_> {
             }
             for changed in &response.conversations {
                 let id = format!("{}-{}", changed.conversation_id, changed.change_id);
-                self.deliver(&id, "CHANGED", json!({"conversation": changed.conversation_id}))
-                    .await?;
+                let details = json!({"conversation": changed.conversation_id, "head_seq": changed.head_seq});
+                self.deliver(&id, "MESSAGES", details).await?;
             }
             self.save(response.position)?;
         }

@@ -13,6 +13,8 @@ pub struct Caller {
     pub name: Option<String>,
     /// The country that the credential declares.
     pub country: Option<Country>,
+    /// The visitor to whose view the caller limits this call.
+    pub as_visitor: Option<String>,
 }
 
 /// Which conversations of a tenant a caller may read.
@@ -33,10 +35,14 @@ impl Caller {
         role: Role::Platform,
         name: None,
         country: None,
+        as_visitor: None,
     };
 
     /// Returns which of its tenant's conversations the caller may read.
     pub fn reader(&self) -> ApiResult<Reader> {
+        if let Some(visitor) = &self.as_visitor {
+            return Ok(Reader::Visitor(visitor.clone()));
+        }
         match (self.role, &self.name) {
             (Role::Platform, _) => Ok(Reader::Tenant),
             (Role::Agent, Some(subject)) => Ok(Reader::Participant(subject.clone())),

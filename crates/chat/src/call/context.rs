@@ -25,6 +25,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::moves::{MovingTenants, tenant_moving};
 use super::quota::Quota;
+use crate::call::cluster_tag::ClusterTag;
 use crate::records::Records;
 use crate::wire::timestamp;
 
@@ -47,6 +48,7 @@ pub struct CallContext {
     /// Cancelled when the node starts to shut down.
     pub stopping: CancellationToken,
     incarnation: OnceLock<Incarnation>,
+    cluster_tag: OnceLock<ClusterTag>,
     /// The tenants whose names are stored, or are being stored.
     pub(super) named: Cache<Kid, ()>,
 }
@@ -70,6 +72,7 @@ impl CallContext {
             quota: Quota::new(NonZeroU32::new(shared.config.limits.tenant_messages_per_second)),
             stopping,
             incarnation: OnceLock::new(),
+            cluster_tag: OnceLock::new(),
             named: Cache::new(NAMED_MAX),
         }
     }
@@ -173,6 +176,28 @@ impl CallContext {
             return Ok(());
         }
         let message = "the data was restored after this position was issued; read again";
+        Err(ApiError::precondition("OTHER_INCARNATION", message))
+    }
+
+    /// Returns how positions name this cluster.
+    pub fn cluster_tag(&self) -> ApiResult<ClusterTag> {
+        if let Some(cached) = self.cluster_tag.get() {
+            return Ok(*cached);
+        }
+        Ok(
+            match self.groups.control().with_view(control::realm_for_positions)?? {
+                Some(realm) => *self.cluster_tag.get_or_init(|| ClusterTag::of(realm)),
+                None => ClusterTag::UNKNOWN,
+            },
+        )
+    }
+
+    /// Rejects a position of another cluster, from which the tenant has moved.
+    pub fn check_cluster(&self, given: ClusterTag) -> ApiResult<()> {
+        if given.may_be(self.cluster_tag()?) {
+            return Ok(());
+        }
+        let message = "another cluster has issued this position; read again";
         Err(ApiError::precondition("OTHER_INCARNATION", message))
     }
 

@@ -13,3 +13,4 @@ mod tenants;
 
 pub use context::CallContext;
 pub use random_id::random_id;
+pub mod cluster_tag;

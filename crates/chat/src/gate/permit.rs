@@ -17,7 +17,7 @@ pub struct Rules {
     /// Its policy and reference rule.
     pub settings: Settings,
     /// The control group's index of the last change of the settings.
-    pub(crate) settings_index: u64,
+    pub settings_index: u64,
     /// The bytes that its quota leaves, as far as the nodes have reported their writes. `None` without a quota.
     pub(crate) quota_left: Option<u64>,
     /// Whether this node requires a policy, and the tenant has none.

@@ -17,6 +17,8 @@ use crate::storage::reach::{PersonKeys, Reach};
 pub(super) fn other_spellings(rules: &Rules, given: &str) -> Vec<String> {
     let mut spellings = match rules.settings.reference_rule() {
         ReferenceRule::Unspecified | ReferenceRule::Exact => return Vec::new(),
+        // Nearly every message takes this arm.
+        ReferenceRule::Canonical if given.bytes().all(|byte| byte.is_ascii_graphic()) => return Vec::new(),
         ReferenceRule::Canonical => vec![reference::canonical(given)],
         ReferenceRule::CaseFolded => vec![reference::canonical(given), reference::folded(given)],
     };

@@ -98,8 +98,12 @@ impl RuleCache {
         }
         let name = RecordName::new(Collection::Settings, tenant, []);
         let (read_at, stored, mut rules) = records.groups.control().with_view(|view| {
+            let mut settings = Settings::default();
+            if control::is_canonical_from_start(view, &tenant)? {
+                settings.set_reference_rule(eunoe_proto::policy::ReferenceRule::Canonical);
+            }
             let rules = Rules {
-                settings: Settings::default(),
+                settings,
                 settings_index: 0,
                 quota_left: None,
                 lacks_policy: false,
@@ -112,7 +116,9 @@ impl RuleCache {
         if let Some(stored) = stored {
             match records.open(name, stored)? {
                 Some(settings) => {
+                    let first_rule = rules.settings.reference_rule;
                     rules.settings = settings.value;
+                    rules.settings.reference_rule = rules.settings.reference_rule.max(first_rule);
                     rules.settings_index = settings.written.index
                 }
                 // The tenant is fenced. A cancellation makes the record readable again without changing it.

@@ -7,6 +7,7 @@ use eunoe_types::{Fault, Kid, MessageId};
 
 use super::ChatService;
 use crate::storage::cache::CachedConversation;
+use crate::storage::content::{PartContent, PartInput};
 use crate::storage::reach::Standing;
 use crate::storage::rejection::rejection_error;
 
@@ -26,6 +27,13 @@ impl ChatService {
         // This is first, so that a visitor gets no other refusal for a note.
         if page.notes.contains(seq) && !is_private {
             return Err(rejection_error(&Rejection::ParentIsNote));
+        }
+        // A bot's translation may arrive after the redaction of its original.
+        if matches!(
+            row.revision_state,
+            eunoe_core::data::RevisionState::Redacted { .. }
+        ) {
+            return Err(rejection_error(&Rejection::MessageRedacted));
         }
         if cached.purpose_name(row.purpose) != purpose {
             return Err(rejection_error(&Rejection::ParentPurposeDiffers));
@@ -48,6 +56,27 @@ impl ChatService {
             }
         }
         Ok(keys)
+    }
+
+    /// Whether a part quotes a private note.
+    pub(super) async fn quotes_note(
+        &self,
+        cached: &CachedConversation,
+        parts: &[PartInput],
+    ) -> ApiResult<bool> {
+        for part in parts {
+            if let PartContent::Quote(id) = part.content
+                && self.is_note(cached, id).await?
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    pub(super) async fn is_note(&self, cached: &CachedConversation, id: MessageId) -> ApiResult<bool> {
+        let page = Box::pin(self.current_parent(cached, id)).await?;
+        Ok(page.messages.iter().any(|(seq, _)| page.notes.contains(seq)))
     }
 
     /// Reads a parent with its latest edit, when this node knows all its keys.

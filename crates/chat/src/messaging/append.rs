@@ -151,6 +151,9 @@ impl ChatService {
         self.empty_if_removed(&cached, id, message)?;
         let time = self.content_date(&cached, message.time)?;
         let options = Self::options(message)?;
+        if !message.is_private && Box::pin(self.quotes_note(&cached, &message.parts)).await? {
+            return Err(crate::storage::rejection::quote_of_note());
+        }
         let writer = Writer::Named(&message.author, Some(NewMessage { id, purpose, options }));
         let about = PartInput::all_about(&message.parts);
         let annotated = message.parent.filter(|it| it.kind == ChildKind::Annotation);

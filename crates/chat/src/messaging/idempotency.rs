@@ -91,6 +91,11 @@ impl ChatService {
         if !is_same {
             return Err(rejection_error(&data::Rejection::RequestIdReused));
         }
+        if matches!(first.view.revision_state, RevisionState::Edited { .. })
+            && !first.has_parts(&message.parts)
+        {
+            return Err(edited_since());
+        }
         let withheld = first.view.withheld || first.view.parts.iter().any(|part| part.withheld);
         Ok(Some(Ack {
             conversation,
@@ -164,6 +169,16 @@ impl OriginalResult {
             MaybeErased::Erased => true,
         };
         (self.erased || stored.len() == parts.len()) && stored.iter().enumerate().all(is_same)
+    }
+}
+
+/// An edit keeps no earlier content, so a retry cannot be told from another message.
+fn edited_since() -> ApiError {
+    let message = "a message with this request id is stored and was edited since; if this is another one, give it another id";
+    ApiError {
+        field: Some("request_id".into()),
+        outcome: eunoe_types::Outcome::Unknown,
+        ..ApiError::precondition("EDITED_SINCE", message)
     }
 }
 

@@ -10,6 +10,7 @@ pub mod create;
 pub mod dating;
 pub mod desk_state;
 mod draft;
+mod for_visitor;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 pub(crate) mod idempotency;

@@ -245,6 +245,7 @@ impl ChatService {
         });
         let position = Position {
             incarnation,
+            cluster: self.context.cluster_tag()?,
             control_index,
             seq: newest,
             revision,

@@ -65,6 +65,7 @@ impl ChatService {
     pub(super) fn position(&self, of: &CachedConversation, seq: Seq, revision: u64) -> ApiResult<Position> {
         Ok(Position {
             incarnation: self.context.incarnation(of.recovery)?,
+            cluster: self.context.cluster_tag()?,
             control_index: self.context.control_index(),
             seq,
             revision,

@@ -6,6 +6,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Incarnation, Seq};
 
+use crate::call::cluster_tag::ClusterTag;
+
 const FORMAT: u8 = 1;
 /// Format of a message page token that includes the control index.
 const FORMAT_WITH_CONTROL: u8 = 2;
@@ -20,6 +22,8 @@ const TOKEN_CHARS_MAX: usize = 128;
 pub struct Position {
     /// The incarnation of the data that it belongs to.
     pub incarnation: Incarnation,
+    /// The cluster that issued it.
+    pub cluster: ClusterTag,
     /// The control group's applied index at that time.
     pub control_index: u64,
     /// The last message that was seen.
@@ -39,6 +43,7 @@ impl Position {
     }
 
     fn write(self, e: &mut Encoder) {
+        self.cluster.write(e);
         e.u8(if self.has_placeholders {
             FORMAT_WITH_PLACEHOLDERS
         } else {
@@ -56,7 +61,9 @@ impl Position {
     }
 
     fn read(format: u8, d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        let (cluster, format) = ClusterTag::read(format, d)?;
         Ok(Self {
+            cluster,
             has_placeholders: match format {
                 FORMAT => false,
                 FORMAT_WITH_PLACEHOLDERS => true,
@@ -220,6 +227,7 @@ mod tests {
     fn tokens_round_trip_and_malformed_ones_are_rejected() {
         let position = Position {
             incarnation: Incarnation(1),
+            cluster: ClusterTag::of(eunoe_types::Realm([7; 16])),
             control_index: 300,
             seq: Seq(7),
             revision: 2,

@@ -85,6 +85,17 @@ pub(crate) fn no_such_parent() -> ApiError {
     ApiError::not_found("parent_message_id", "no such message in this conversation")
 }
 
+/// The error for a public message that quotes a private note.
+pub(crate) fn quote_of_note() -> ApiError {
+    ApiError {
+        field: Some("parts".into()),
+        ..ApiError::precondition(
+            "PARENT_IS_PRIVATE",
+            "the quoted message is a private note, so this must be private too",
+        )
+    }
+}
+
 /// The error for a public child of a private note.
 pub(crate) fn parent_is_note() -> ApiError {
     ApiError {

@@ -31,6 +31,8 @@ mod row;
 mod scan;
 mod transparency;
 mod version;
+
+pub use version::{is_canonical_from_start, realm_for_positions};
 mod visibility;
 
 pub use audit::batch::{AUDIT_BATCH_BYTES_MAX, AuditBatch, AuditHead, audit_batches, audit_head};

@@ -257,7 +257,9 @@ impl PolicyService {
 
     async fn try_put_reference_rule(&self, tenant: &TenantId, rule: ReferenceRule) -> ApiResult<()> {
         let (tenant, expected, mut settings) = self.read_settings(tenant).await?;
-        if rule < settings.reference_rule() {
+        let control = self.context.groups.control();
+        let is_canonical = control.with_view(|view| control::is_canonical_from_start(view, &tenant))??;
+        if rule < settings.reference_rule() || (is_canonical && rule < ReferenceRule::Canonical) {
             let problem =
                 "must not merge fewer spellings than the current rule, because people are stored under it";
             return Err(ApiError::invalid("rule", problem));

@@ -62,6 +62,7 @@ pub(super) fn accessor(identity: &ClientIdentity) -> Caller {
         role: identity.role,
         name: identity.subject.clone(),
         country: identity.country,
+        as_visitor: None,
     }
 }
 
@@ -73,6 +74,21 @@ pub(super) fn reader(identity: &ClientIdentity) -> ApiResult<Reader> {
 /// Like [`accessor`], for a caller that may read conversations.
 pub(super) fn reading(identity: &ClientIdentity) -> ApiResult<Caller> {
     reader(identity).map(|_| accessor(identity))
+}
+
+/// Like [`reading`], and takes `as_visitor` out of a name. Calls that leave it there refuse it.
+pub(super) fn viewing(
+    identity: &ClientIdentity,
+    name: &mut Option<eunoe_proto::chat::ConversationName>,
+) -> ApiResult<Caller> {
+    let mut caller = reading(identity)?;
+    if let Some(name) = name.as_mut().filter(|name| !name.as_visitor.is_empty()) {
+        let field = "conversation.as_visitor";
+        let visitor = super::input::subject(field, std::mem::take(&mut name.as_visitor))?;
+        only_self(&caller.reader()?, field, &visitor)?;
+        caller.as_visitor = Some(visitor);
+    }
+    Ok(caller)
 }
 
 /// Rejects a person who names another subject.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use eunoe_chat::call::random_id;
-use eunoe_chat::messaging::{ChatService, ConversationName, NewConversation, Reader};
+use eunoe_chat::messaging::{ChatService, ConversationName, NewConversation};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::health::Faults;
 use eunoe_proto::chat as proto;
@@ -99,9 +99,9 @@ impl Chat {
     async fn get(
         &self,
         caller: ClientIdentity,
-        request: proto::GetConversationRequest,
+        mut request: proto::GetConversationRequest,
     ) -> ApiResult<proto::GetConversationResponse> {
-        let reader = auth::reading(&caller)?;
+        let reader = auth::viewing(&caller, &mut request.conversation)?;
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let name = input::conversation(request.conversation, &request.conversation_id)?;
         let purpose = input::purpose("purpose", request.purpose)?;
@@ -180,6 +180,7 @@ impl Chat {
         let message = input::message(message).map_err(|error| error.within("message"))?;
         let stored = match writer {
             Some(writer) => Box::pin(self.service.append_own(&writer, message)).await,
+            None if request.as_visitor => self.service.append_for_visitor(&tenant, message).await,
             None => self.service.append(&tenant, message).await,
         };
         let ack = stored.map_err(|error| error.within("message"))?;
@@ -211,9 +212,9 @@ impl Chat {
     async fn message(
         &self,
         caller: ClientIdentity,
-        request: proto::GetMessageRequest,
+        mut request: proto::GetMessageRequest,
     ) -> ApiResult<proto::GetMessageResponse> {
-        let reader = auth::reading(&caller)?;
+        let reader = auth::viewing(&caller, &mut request.conversation)?;
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let name = input::conversation(request.conversation, &request.conversation_id)?;
         let purpose = input::purpose("purpose", request.purpose)?;
@@ -243,6 +244,7 @@ impl Chat {
         if writer.is_some() {
             own::author(&caller, "author", request.author.get_or_insert_default())?;
         }
+        let reader = auth::viewing(&caller, &mut request.conversation)?.reader()?;
         let name = input::conversation(request.conversation, &request.conversation_id)?;
         let message = input::edited_message(request.message)?;
         let purpose = input::purpose("purpose", request.purpose)?;
@@ -261,14 +263,15 @@ impl Chat {
             let edited = self.service.edit_own(&writer, &accessor, own, edit).await?;
             return Ok(convert::edited(&edited));
         }
-        let message = self
+        let (message, shown) = self
             .service
-            .resolve_message(&tenant, &Reader::Tenant, &name, &purpose, message)
+            .find_to_change(&tenant, &reader, &name, &purpose, message)
             .await?;
-        let edited = self
+        let mut edited = self
             .service
             .edit(&tenant, &accessor, &name, &message, &purpose, &edit)
             .await?;
+        edited.seq = shown.unwrap_or(edited.seq);
         Ok(convert::edited(&edited))
     }
 
@@ -283,6 +286,7 @@ impl Chat {
         if writer.is_some() && request.reason == 0 {
             request.set_reason(proto::RedactionReason::Withdrawn);
         }
+        let reader = auth::viewing(&caller, &mut request.conversation)?.reader()?;
         let name = input::conversation(request.conversation, &request.conversation_id)?;
         let message = input::redacted_message(request.message)?;
         let purpose = input::purpose("purpose", request.purpose)?;
@@ -295,23 +299,24 @@ impl Chat {
             let redacted = self.service.redact_own(&writer, &accessor, own, reason).await?;
             return Ok(convert::redacted(&redacted));
         }
-        let message = self
+        let (message, shown) = self
             .service
-            .resolve_message(&tenant, &Reader::Tenant, &name, &purpose, message)
+            .find_to_change(&tenant, &reader, &name, &purpose, message)
             .await?;
-        let redacted = self
+        let mut redacted = self
             .service
             .redact(&tenant, &accessor, &name, &message, &purpose, reason)
             .await?;
+        redacted.seq = shown.unwrap_or(redacted.seq);
         Ok(convert::redacted(&redacted))
     }
 
     async fn download(
         &self,
         caller: ClientIdentity,
-        request: proto::GetAttachmentRequest,
+        mut request: proto::GetAttachmentRequest,
     ) -> ApiResult<ResponseStream<proto::GetAttachmentResponse>> {
-        let reader = auth::reading(&caller)?;
+        let reader = auth::viewing(&caller, &mut request.conversation)?;
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let name = input::conversation(request.conversation, &request.conversation_id)?;
         let id = input::attachment_id("attachment_id", &request.attachment_id)?;
@@ -333,9 +338,9 @@ impl Chat {
     async fn messages(
         &self,
         caller: ClientIdentity,
-        request: proto::ListMessagesRequest,
+        mut request: proto::ListMessagesRequest,
     ) -> ApiResult<(proto::ListMessagesResponse, Option<String>)> {
-        let reader = auth::reading(&caller)?;
+        let reader = auth::viewing(&caller, &mut request.conversation)?;
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let page = input::page_request(&request)?;
         let name = input::conversation(request.conversation, &request.conversation_id)?;
@@ -361,9 +366,9 @@ impl Chat {
     async fn tail(
         &self,
         caller: ClientIdentity,
-        request: proto::TailConversationRequest,
+        mut request: proto::TailConversationRequest,
     ) -> ApiResult<ResponseStream<proto::TailConversationResponse>> {
-        let reader = auth::reading(&caller)?;
+        let reader = auth::viewing(&caller, &mut request.conversation)?;
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let request = tails::request(request)?;
         let events = self.service.tail(&tenant, &reader, request).await?;

@@ -50,7 +50,8 @@ impl Desk {
         identity: ClientIdentity,
         mut body: proto::SearchMessagesRequest,
     ) -> ApiResult<proto::SearchMessagesResponse> {
-        let (caller, tenant) = identify(&identity, &body.tenant)?;
+        let caller = auth::viewing(&identity, &mut body.conversation)?;
+        let tenant = auth::tenant(&identity, &body.tenant)?;
         if let (own @ Reader::Visitor(_), false) = (caller.reader()?, body.subject.is_empty()) {
             auth::only_self(&own, "subject", &body.subject)?;
         }
@@ -119,7 +120,9 @@ impl Desk {
     ) -> ApiResult<ResponseStream<proto::WatchChangesResponse>> {
         let faults = self.faults.clone();
         let (caller, tenant) = identify(&identity, &request.tenant)?;
-        request.purpose = input::purpose("purpose", request.purpose)?;
+        if !request.purpose.is_empty() {
+            request.purpose = input::purpose("purpose", request.purpose)?;
+        }
         let responses = self.service.watch_changes(&tenant, &caller, request).await?;
         let respond = move |item: ApiResult<_>| item.map_err(|error| to_status(&error, &faults));
         Ok(auth::until_expired(identity, responses).map(respond).boxed())
@@ -133,9 +136,10 @@ impl Desk {
         let (caller, tenant) = identify(&identity, &request.tenant)?;
         let id = input::conversation_id("conversation_id", &request.conversation_id)?;
         let purpose = input::purpose("purpose", request.purpose)?;
+        let since = input::optional_time("since_time", request.since_time)?;
         let page = self
             .chat
-            .changes(&tenant, &caller, id, &purpose, &request.position)
+            .changes(&tenant, &caller, id, &purpose, &request.position, since)
             .await?;
         Ok(proto::ListChangesResponse {
             changes: page.changes.into_iter().map(change).collect(),
@@ -245,9 +249,13 @@ impl Desk {
     async fn mark(
         &self,
         identity: ClientIdentity,
-        body: proto::MarkReadRequest,
+        mut body: proto::MarkReadRequest,
     ) -> ApiResult<proto::MarkReadResponse> {
-        let target = Target::new(&identity, &body.tenant, body.conversation, body.purpose)?;
+        let caller = auth::viewing(&identity, &mut body.conversation)?;
+        let target = Target {
+            caller,
+            ..Target::new(&identity, &body.tenant, body.conversation, body.purpose)?
+        };
         let subject = named_or_own(&target.caller, &body.subject)?;
         self.chat.count_write(&target.tenant, &target.caller).await?;
         let view = self
@@ -363,10 +371,10 @@ fn hit(hit: Hit) -> proto::SearchHit {
 /// Returns the person for whom a caller acts: the named one, or the caller.
 fn named_or_own(caller: &Caller, named: &str) -> ApiResult<String> {
     let reader = caller.reader()?;
-    let own = caller
-        .name
-        .clone()
-        .filter(|_| named.is_empty() && reader != Reader::Tenant);
+    let own = match &reader {
+        Reader::Participant(own) | Reader::Visitor(own) => named.is_empty().then(|| own.clone()),
+        Reader::Tenant => None,
+    };
     let subject = input::subject("subject", own.unwrap_or_else(|| named.to_owned()))?;
     auth::only_self(&reader, "subject", &subject).map(|()| subject)
 }

@@ -65,6 +65,7 @@ pub(super) fn conversation(name: Option<proto::ConversationName>, id: &str) -> A
     if id.is_empty() {
         return conversation_name(name);
     }
+    refuse_visitor(name.as_ref())?;
     let same = conversation_name::Name::Id(id.to_owned());
     if name.and_then(|it| it.name).is_some_and(|other| other != same) {
         return Err(ApiError::invalid(
@@ -75,8 +76,19 @@ pub(super) fn conversation(name: Option<proto::ConversationName>, id: &str) -> A
     Ok(ConversationName::Id(conversation_id("conversation_id", id)?))
 }
 
+fn refuse_visitor(name: Option<&proto::ConversationName>) -> ApiResult<()> {
+    match name.is_none_or(|name| name.as_visitor.is_empty()) {
+        true => Ok(()),
+        false => Err(ApiError::invalid(
+            "conversation.as_visitor",
+            "must not be set in this call",
+        )),
+    }
+}
+
 /// A conversation reference.
 pub(super) fn conversation_name(name: Option<proto::ConversationName>) -> ApiResult<ConversationName> {
+    refuse_visitor(name.as_ref())?;
     match name.and_then(|name| name.name) {
         Some(conversation_name::Name::Id(id)) => {
             Ok(ConversationName::Id(conversation_id("conversation.id", &id)?))

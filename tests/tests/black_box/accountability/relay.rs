@@ -266,7 +266,7 @@ async fn every_change_of_a_new_tenant_is_posted_under_a_new_id_and_names_only_th
     receiver.lock().unwrap().reads_lists = true;
     let tenant = Tenant::new(&cluster, "copies");
     let line = format!(
-        "relay --all-changes --purpose support --tenant copies --position-file position --url {url} \
+        "relay --tenant copies --position-file position --url {url} \
          --secret-file {} --ca-file {}",
         tenant.write("secret", SECRET),
         tenant.write("webhook.pem", &certificate)
@@ -307,13 +307,13 @@ async fn every_change_of_a_new_tenant_is_posted_under_a_new_id_and_names_only_th
     for body in bodies_without_time(&receiver) {
         let expected = serde_json::json!({
             "id": body["id"],
-            "kind": "CHANGED",
-            "type": "eunoe.changed",
-            "tenant": "copies",
+            "kind": "MESSAGES", "type": "eunoe.messages", "tenant": "copies", "head_seq": body["head_seq"],
             "conversation": created["id"],
         });
         assert_eq!(body, expected);
     }
+    let last = bodies_without_time(&receiver).pop().unwrap();
+    assert_eq!(last["head_seq"], 0, "an erased conversation has nothing to read");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -343,17 +343,19 @@ async fn new_messages_are_posted_without_content_across_restarts() {
         relay.kill().await.unwrap();
         tenant.append("anna", "support", "missed").await;
         relay = start();
-        let id = format!("{anna}-{seq}");
-        let expected = serde_json::json!({
-            "id": id,
-            "kind": "MESSAGES",
-            "type": "eunoe.messages",
-            "tenant": "changes",
-            "conversation": anna,
-            "head_seq": seq,
-        });
+        let expected = |id: &Value| {
+            serde_json::json!({ "id": id,
+                "kind": "MESSAGES",
+                "type": "eunoe.messages",
+                "tenant": "changes",
+                "conversation": anna,
+                "head_seq": seq,
+            })
+        };
         until_true("the head arrives", async || {
-            bodies_without_time(&receiver).contains(&expected)
+            bodies_without_time(&receiver)
+                .iter()
+                .any(|body| *body == expected(&body["id"]))
         })
         .await;
     }

@@ -236,6 +236,7 @@ async fn assert_leader_hints(cluster: &Cluster, pages: &[Page<'_>], id: &str, li
         let mut message = input::text_message(id, visitor("anna"), PURPOSE, "Guten Tag!");
         message.request_id = format!("message-{number}");
         let request = AppendMessageRequest {
+            as_visitor: false,
             tenant: TENANT.to_owned(),
             message: Some(message),
         };

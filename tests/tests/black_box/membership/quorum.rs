@@ -61,6 +61,7 @@ async fn assert_rejects_calls(cluster: &Cluster, progress: &Progress, message: &
         ..ListMessagesRequest::default()
     };
     let write = AppendMessageRequest {
+        as_visitor: false,
         tenant: TENANT.to_owned(),
         message: Some(message.clone()),
     };

@@ -98,9 +98,11 @@ fn different_content_for_a_request_id_is_refused_while_the_original_exists() {
             assert_retry_is_acked(cluster, &message(&id, request, "yes"), ContentState::Ok).await;
             assert_retry_is_refused(cluster, &message(&id, request, "no")).await;
         }
-        // Content that was replaced or removed is not compared, because that would require keeping its hash.
+        // Content that was replaced or removed cannot be compared, because that would require keeping its hash.
         edit(&client, &id, 2).await;
-        assert_retry_is_acked(cluster, &message(&id, "edited", "no"), ContentState::Ok).await;
+        for result in retry_on_all_nodes(cluster, &message(&id, "edited", "no")).await {
+            assert_eq!(result.err().unwrap().reason, "EDITED_SINCE");
+        }
         redact(&client, &id, 3).await;
         assert_retry_is_acked(cluster, &message(&id, "redacted", "no"), ContentState::Redacted).await;
         erase(&client, subject("bert", false)).await;

@@ -6,4 +6,5 @@ mod idempotency;
 mod lists;
 mod notices;
 mod own_changes;
+mod safe_calls;
 mod threads;

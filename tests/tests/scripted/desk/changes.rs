@@ -6,8 +6,9 @@ use eunoe_client::desk_types::{ChangeKind, ListChangesRequest, WatchChangesReque
 use eunoe_client::{Client, TailEvent, TailStart, input};
 
 use crate::cluster::run;
+use crate::common::desk::days_ago;
 use crate::common::scenario::string;
-use crate::common::tenant::{Tenant, caught_up, next_event};
+use crate::common::tenant::{POLICY, Tenant, caught_up, next_event};
 
 fn id_of(option: &str) -> String {
     option.trim_start_matches("--id ").to_owned()
@@ -60,6 +61,59 @@ fn each_kind_of_change_is_listed_once() {
         shop.run("subject erase anna --urgent --wait destroyed").await;
         assert_eq!(next().await, [("REMOVED", 0)]);
         assert_eq!(position, "");
+    });
+}
+
+#[test]
+fn a_reader_that_starts_now_or_from_a_number_gets_no_handled_message_as_new() {
+    run(async |cluster| {
+        let shop = Tenant::with_policy(cluster, "shop").await;
+        let id = string(
+            &shop.run("conversation create --ref anna --visitor anna").await,
+            "id",
+        );
+        let old = format!(
+            "append --ref anna --from visitor --text old --time {}",
+            days_ago(1)
+        );
+        shop.run(&old).await;
+        let client = cluster.client(shop.name).await;
+        let mut watch = client.watch_changes(WatchChangesRequest {
+            purpose: "support".to_owned(),
+            relist: true,
+            from_now: true,
+            ..Default::default()
+        });
+        let first = watch.next().await.unwrap();
+        assert!(first.conversations.is_empty());
+        let request = ListChangesRequest {
+            conversation_id: id.clone(),
+            purpose: "support".to_owned(),
+            since_time: first.since_time,
+            ..Default::default()
+        };
+        assert_eq!(client.list_changes(request.clone()).await.unwrap().position, "");
+
+        shop.append("anna", "support", "new").await;
+        let page = client.list_changes(request).await.unwrap();
+        assert_eq!(Vec::from_iter(page.changes.iter().map(|it| it.seq)), [2]);
+        assert_eq!(
+            changes(&client, &id, &mut "1".to_owned()).await,
+            [("REMOVED", 0), ("RESTORED", 1), ("MESSAGE", 2)]
+        );
+    });
+}
+
+#[test]
+fn heads_are_named_again_after_a_change_of_the_policy() {
+    run(async |cluster| {
+        let shop = Tenant::new(cluster, "shop");
+        let id = id_of(&shop.chat("anna").await);
+        let mut heads = cluster.client(shop.name).await.watch_heads("support", "");
+        heads.next().await.unwrap().unwrap();
+        shop.run(&format!("policy apply {}", shop.write("policy.toml", POLICY)))
+            .await;
+        assert_eq!(heads.next().await.unwrap().unwrap().heads[0].conversation_id, id);
     });
 }
 

@@ -365,7 +365,7 @@ async fn a_blocked_recipient_gets_only_notices(tenant: &Tenant<'_>, recipient: C
 }
 
 #[test]
-fn a_public_reply_to_a_note_gets_a_warning() {
+fn a_public_reply_to_a_note_is_refused() {
     run(async |cluster| {
         let tenant = Tenant::new(cluster, "note-reply");
         tenant
@@ -379,18 +379,17 @@ fn a_public_reply_to_a_note_gets_a_warning() {
             &tenant.run("append --ref t1 --from agent --text hello").await,
             "message_id",
         );
-        for (quoted, options, warns) in [
+        for (quoted, options, is_refused) in [
             (&note, "--text agreed", true),
             (&note, "--react +1", true),
             (&note, "--text agreed --private", false),
             (&public, "--text more", false),
         ] {
-            let text = printed(
-                &tenant,
-                &format!("append --ref t1 --from agent --reply-to {quoted} {options}"),
-            )
-            .await;
-            assert_eq!(text.contains("visitors can read"), warns, "{options}: {text}");
+            let reply = format!("append --ref t1 --from agent --reply-to {quoted} {options}");
+            match is_refused {
+                true => tenant.assert_refused(&reply, "PARENT_IS_PRIVATE").await,
+                false => drop(tenant.run(&reply).await),
+            }
         }
     });
 }

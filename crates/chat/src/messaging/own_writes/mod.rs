@@ -220,9 +220,18 @@ impl ChatService {
         time: Option<TimeMs>,
     ) -> ApiResult<ConversationName> {
         refuse_set(&[("close_time", time.is_some())])?;
-        Ok(ConversationName::Id(
-            self.place_of(writer, name, purpose).await?.0,
-        ))
+        let (id, viewer) = self.place_of(writer, name, purpose).await?;
+        if viewer.is_visitor {
+            let participants = self.rows(&id).await?.participants;
+            let visitors = participants
+                .iter()
+                .filter(|row| row.kind == ParticipantKind::Visitor);
+            if visitors.count() > 1 {
+                let message = "a visitor's token cannot close a conversation for other visitors";
+                return Err(ApiError::new(ErrorCode::PermissionDenied, "ROLE", message));
+            }
+        }
+        Ok(ConversationName::Id(id))
     }
 
     /// Checks that a person serves a conversation and so may assign it, and returns its id.
@@ -356,7 +365,7 @@ impl ChatService {
         }
     }
 
-    async fn without_notes(&self, mut ack: Ack, viewer: Viewer) -> ApiResult<Ack> {
+    pub(super) async fn without_notes(&self, mut ack: Ack, viewer: Viewer) -> ApiResult<Ack> {
         let group = self.context.groups.of(&ack.conversation);
         let head = group.ask(data::HeadOf(ack.conversation)).await?;
         if head.is_none_or(|head| head.last_seq < ack.seq) {

@@ -144,6 +144,12 @@ impl ChatService {
                 return self.journal_retry(&cached, &input, applied_edit).await;
             }
             let (loss, unkept) = self.may_edit(&tenant, &cached, &target, &input).await?;
+            if input.author.is_some()
+                && self.quotes_note(&cached, &input.parts).await?
+                && !self.is_note(&cached, target.row.id).await?
+            {
+                return Err(crate::storage::rejection::quote_of_note());
+            }
             let (sections, attachments) = self
                 .encrypt_edit(&tenant, &cached, &keys, &target, &input)
                 .await?;

@@ -34,7 +34,8 @@ pub struct RedactionAck {
 }
 
 impl ChatService {
-    /// Removes a message's content. The current value of an annotation takes the earlier ones with it.
+    /// Removes a message's content, and that of its annotations, which may be derived from it. The current value of an
+    /// annotation takes the earlier ones with it.
     #[boxed]
     pub async fn redact(
         &self,
@@ -64,7 +65,7 @@ impl ChatService {
             return Err(Refusal::RestoreUnconfirmed.into());
         }
         let mut targets = Vec::new();
-        for seq in Box::pin(self.superseded_by(&cached.id, &target)).await? {
+        for seq in Box::pin(self.dependents_of(&cached.id, &target)).await? {
             targets.push(self.edit_target(&cached.id, &MessageRef::Seq(seq)).await?);
         }
         // A refusal must change nothing, so all are checked first.

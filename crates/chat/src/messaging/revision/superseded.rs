@@ -1,8 +1,10 @@
-//! Finds the values that an annotation has replaced. A redacted annotation has no name any more, so the one before it
-//! would count again.
+//! Finds what a redaction takes with it: a message's annotations, or the values that an annotation has replaced. A redacted
+//! annotation has no name any more, so the one before it would count again.
 
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{MessageSeq, Viewer};
+use eunoe_core::data::{Page, RevisionState};
+use eunoe_types::MessageId;
 use eunoe_types::{ConversationId, Seq};
 
 use super::target::EditTarget;
@@ -19,29 +21,24 @@ struct Value {
 }
 
 impl ChatService {
-    /// Returns the annotations that a message supersedes, oldest first. There are none unless it is a current value.
-    pub(super) async fn superseded_by(
+    /// Returns the annotations that end with a message, oldest first.
+    pub(super) async fn dependents_of(
         &self,
         id: &ConversationId,
         target: &EditTarget,
     ) -> ApiResult<Vec<Seq>> {
         let Some(parent) = target.row.parent.filter(|_| target.row.is_annotation()) else {
-            return Ok(Vec::new());
+            let pages = self.annotations_on(id, target.row.id, target.seq).await?;
+            let rows = pages.iter().flat_map(|page| &page.messages);
+            let kept = rows.filter(|(_, row)| !matches!(row.revision_state, RevisionState::Redacted { .. }));
+            return Ok(kept.map(|(seq, _)| *seq).collect());
         };
-        let groups = &self.context.groups;
-        let mut after = groups
-            .of(id)
-            .ask(MessageSeq(*id, parent.id))
-            .await?
-            .unwrap_or(Seq(0));
+        let after = self.context.groups.of(id).ask(MessageSeq(*id, parent.id)).await?;
         let mut values = Vec::new();
-        loop {
-            let mut page = scan::messages_after(groups, id, Viewer::TENANT, after).await?;
-            let Some((last, _)) = page.messages.last() else {
-                break;
-            };
-            after = *last;
-            page.retain(usize::MAX, |row| row.parent == Some(parent));
+        for page in self
+            .annotations_on(id, parent.id, after.unwrap_or(Seq(0)))
+            .await?
+        {
             let authors = Vec::from_iter(page.messages.iter().map(|(_, row)| row.participant));
             let messages = self.cipher.decrypt_page(id, &Permitted::for_write(page.into()))?;
             for (message, author) in messages.into_iter().zip(authors) {
@@ -54,7 +51,6 @@ impl ChatService {
                     ),
                 }));
             }
-            tokio::task::coop::consume_budget().await;
         }
         let Some(own) = values.iter().find(|it| it.seq == target.seq) else {
             return Ok(Vec::new());
@@ -64,5 +60,28 @@ impl ChatService {
             true => seqs,
             false => Vec::new(),
         })
+    }
+
+    async fn annotations_on(
+        &self,
+        id: &ConversationId,
+        parent: MessageId,
+        mut after: Seq,
+    ) -> ApiResult<Vec<Page>> {
+        let mut pages = Vec::new();
+        loop {
+            let mut page = scan::messages_after(&self.context.groups, id, Viewer::TENANT, after).await?;
+            let Some((last, _)) = page.messages.last() else {
+                return Ok(pages);
+            };
+            after = *last;
+            page.retain(usize::MAX, |row| {
+                row.is_annotation() && row.parent.is_some_and(|it| it.id == parent)
+            });
+            if !page.messages.is_empty() {
+                pages.push(page);
+            }
+            tokio::task::coop::consume_budget().await;
+        }
     }
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::KeyState;
-use eunoe_core::data::{HeadOf, News, NewsAfter, Page, ReadLimit};
-use eunoe_types::{ConversationId, ErrorCode, Seq, TenantId};
+use eunoe_core::data::{HeadOf, MessagesFrom, News, NewsAfter, Page, ReadLimit, Start};
+use eunoe_types::{ConversationId, ErrorCode, Seq, TenantId, TimeMs};
 
 use super::guard::Watched;
 use crate::call::caller::{Caller, Reader};
@@ -21,6 +21,9 @@ const PAGE: ReadLimit = ReadLimit {
     rows: 32,
     bytes: 256 * 1024,
 };
+
+/// No node issues a position at this index of the control group, so the copy may be from any time.
+const UNKNOWN_INDEX: u64 = 0;
 
 /// One step for a copy.
 pub enum Change {
@@ -59,7 +62,8 @@ fn withholds(error: &ApiError) -> bool {
 }
 
 impl ChatService {
-    /// Returns the changes of a conversation after a position, which is empty if there is no copy.
+    /// Returns the changes of a conversation after a position, which is empty if there is no copy. Only then does `since`
+    /// leave out earlier messages.
     #[boxed]
     pub async fn changes(
         self: &Arc<Self>,
@@ -68,6 +72,7 @@ impl ChatService {
         id: ConversationId,
         purpose: &str,
         position: &str,
+        since: Option<TimeMs>,
     ) -> ApiResult<Changes> {
         if caller.reader()? != Reader::Tenant {
             return Err(ApiError::new(
@@ -76,8 +81,11 @@ impl ChatService {
                 "changes need the role platform",
             ));
         }
-        let old = Some(position).filter(|it| !it.is_empty());
-        let old = old.map(CopyPosition::decode).transpose()?;
+        let old = match position.parse() {
+            Ok(handled) => Some(self.after_handled(id, Seq(handled))?),
+            Err(_) if position.is_empty() => None,
+            Err(_) => Some(CopyPosition::decode(position)?),
+        };
         let read = match self
             .readable(tenant, &Reader::Tenant, &ConversationName::Id(id), purpose)
             .await
@@ -95,10 +103,41 @@ impl ChatService {
         };
         // Nothing would report the release of a legal hold that admits an unlisted purpose.
         read.conversation().purpose(purpose)?;
-        match Box::pin(self.readable_changes(tenant, caller, read, old)).await {
+        match Box::pin(self.readable_changes(tenant, caller, read, old, since)).await {
             Err(error) if withholds(&error) => self.unreadable(id, old),
             changes => changes,
         }
+    }
+
+    /// Returns the position of a copy of which only the last message is known.
+    fn after_handled(&self, id: ConversationId, seq: Seq) -> ApiResult<CopyPosition> {
+        Ok(CopyPosition {
+            at: Position {
+                incarnation: self.context.incarnation(self.context.groups.recovery_of(&id))?,
+                cluster: self.context.cluster_tag()?,
+                control_index: UNKNOWN_INDEX,
+                seq,
+                revision: 0,
+                has_placeholders: false,
+            },
+            seen: seq,
+            has_policy: false,
+            has_visitor: false,
+        })
+    }
+
+    /// Returns the message before the first one from a time, if there is such a first one.
+    async fn last_before(&self, read: &PermittedRead, time: TimeMs) -> ApiResult<Option<Seq>> {
+        let id = read.conversation().id;
+        let query = MessagesFrom {
+            id,
+            viewer: read.viewer(),
+            start: Start::Time(time),
+            backward: false,
+            limit: ReadLimit { rows: 1, ..PAGE },
+        };
+        let page = self.context.groups.of(&id).ask(query).await?.page;
+        Ok(page.messages.first().map(|(seq, _)| Seq(seq.0 - 1)))
     }
 
     /// Empties the copy of a conversation that is withheld, fenced or erased. Unless that is final, the position
@@ -126,10 +165,18 @@ impl ChatService {
         caller: &Caller,
         read: PermittedRead,
         old: Option<CopyPosition>,
+        since: Option<TimeMs>,
     ) -> ApiResult<Changes> {
         let id = read.conversation().id;
+        let mut skipped = Seq(0);
+        if let (None, Some(since)) = (old, since) {
+            match self.last_before(&read, since).await? {
+                Some(last) => skipped = last,
+                None => return Ok(Changes::default()),
+            }
+        }
         // Whatever changes after this index is found by the next call.
-        let start = self.position(read.conversation(), Seq(0), 0)?;
+        let start = self.position(read.conversation(), skipped, 0)?;
         let (watched, _) = Watched::start(Arc::clone(self), read, Arc::default())?;
         watched
             .learn_all(|answer| drop(watched.keys.extend(answer)))
@@ -142,7 +189,7 @@ impl ChatService {
                 has_placeholders: watched.hides_any()?,
                 ..start
             },
-            seen: Seq(0),
+            seen: skipped,
             has_policy: self
                 .gate
                 .rules(watched.conversation().tenant())?
@@ -152,7 +199,8 @@ impl ChatService {
             has_visitor: watched.conversation().served().is_some(),
         };
         let mut changes = removal(old);
-        if let Some(old) = old.filter(|old| old.at.incarnation == start.incarnation) {
+        let is_own = |at: Position| at.incarnation == start.incarnation && at.cluster.may_be(start.cluster);
+        if let Some(old) = old.filter(|old| is_own(old.at)) {
             if old.seen > last_seq || old.at.revision > revisions {
                 return Err(ApiError::invalid("position", "must belong to this conversation"));
             }
@@ -231,7 +279,8 @@ impl ChatService {
 
 /// Returns whether a copy may have other messages than are readable now, apart from new and revised ones.
 fn is_outdated(watched: &Watched, old: CopyPosition, new: CopyPosition) -> ApiResult<bool> {
-    Ok(old.has_policy != new.has_policy
+    Ok(old.at.control_index == UNKNOWN_INDEX
+        || old.has_policy != new.has_policy
         || (old.has_visitor != new.has_visitor && new.at.has_placeholders)
         || watched.hidden_after(old.at)?
         || watched.restored_after(old.at)?)

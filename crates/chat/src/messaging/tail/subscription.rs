@@ -255,6 +255,7 @@ impl Subscriber {
     ) -> ApiResult<Position> {
         let mut position = Position::decode(token, "position")?;
         position.seq = resumed(sight, position.seq);
+        self.chat.context.check_cluster(position.cluster)?;
         self.chat
             .context
             .check_incarnation(position.incarnation, recovery)?;

@@ -42,8 +42,7 @@ pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Fa
     let (conversation_id, author) = resolve(&client, global, arguments.which, kind, arguments.author).await?;
     let purpose = &global.purpose;
     let text = arguments.text;
-    let quoted = arguments.reply_to.clone().filter(|_| !arguments.private);
-    let name = input::by_id(&conversation_id);
+
     let mut message = match (arguments.event, arguments.reply_to, arguments.react) {
         (Some(event), _, _) => input::event(conversation_id, author, purpose, event, text),
         (None, Some(id), Some(emoji)) => input::reaction(conversation_id, author, purpose, id, emoji),
@@ -57,20 +56,7 @@ pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Fa
     message.request_id = arguments.request_id;
     message.parent_message_id = arguments.parent.unwrap_or_default();
     let ack = client.append(message).await?;
-    // The message is stored, so a failed lookup must not fail the command.
-    if let Some(id) = quoted
-        && client
-            .get_message_by_id(name, &id, purpose)
-            .await
-            .is_ok_and(|quoted| quoted.private)
-    {
-        let warning = format!(
-            "this message answers a private note, but visitors can read it; to hide it, run `eunoe redact` with \
-             --message-id {}, and repeat it with --private",
-            ack.message_id
-        );
-        output::warn(global.output, &warning);
-    }
+
     print(global, &ack)
 }
 

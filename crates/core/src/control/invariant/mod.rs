@@ -61,6 +61,7 @@ pub(crate) fn check_row(
         table::READS | table::NEWEST_TENANT | table::TIME_CONFIRMATIONS => drop(index_of(value)?),
         table::DISTANCE_LIMIT | table::SAFE_FROM | table::PURGE_ROUND => drop(index_of(value)?),
         table::VERSION => version(pass, value)?,
+        table::CANONICAL_SINCE => drop(index_of(value)?),
         table::PLACEMENT => drop(placement::decode(value)?),
         table::EVENT => log::leaf(pass, view, u64::from_be_bytes(part(key, 0)?), value)?,
         table::FRONTIER => log::frontier(pass, view, value)?,

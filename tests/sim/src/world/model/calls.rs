@@ -24,6 +24,7 @@ use super::ops::{By, Chat, Op, Outcome, Purpose, Step, Wait, Who};
 
 pub(super) const PLATFORM: &Caller = &Caller::PLATFORM;
 pub(super) const DPO: &Caller = &Caller {
+    as_visitor: None,
     role: Role::Dpo,
     name: None,
     country: None,
@@ -48,6 +49,7 @@ pub(super) fn caller(by: By, who: Who) -> Caller {
         By::Platform => PLATFORM.clone(),
         By::Dpo => DPO.clone(),
         By::Person => Caller {
+            as_visitor: None,
             role: Role::Subject,
             name: Some(reference(who)),
             country: None,

@@ -1,8 +1,8 @@
 //! A copy that is kept only from the feed of changes must equal a fresh read, whenever its keeper has caught up.
 //!
-//! Each tenant runs a sequence of the model of rights, with further messages, edits and redactions. One keeper catches
-//! up after every step. The other is stopped at random, and sleeps while two weeks pass, all nodes restart and the data
-//! groups split.
+//! Each tenant runs a sequence of the model of rights, with further messages, edits and redactions. One keeper makes
+//! the default call, and catches up after every step. The other starts with the history, is stopped at random, and sleeps
+//! while two weeks pass, all nodes restart and the data groups split.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,10 +11,12 @@ use eunoe_chat::messaging::{
     Change, ConversationName, EditInput, MaybeErased, MessageRef, MessageView, PageRequest, PageStart,
     PartContent,
 };
+use eunoe_chat::wire;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{ParticipantKind, RedactionReason};
 use eunoe_node::replicas::operator;
 use eunoe_proto::desk::{InboxFilter, ListInboxRequest, WatchChangesRequest};
+use eunoe_types::TimeMs;
 use eunoe_types::{ConversationId, Seq, limits};
 use futures::TryStreamExt as _;
 use rand::rngs::SmallRng;
@@ -101,6 +103,9 @@ fn describe(message: &MessageView) -> String {
 /// A back end that keeps a copy, as the SDKs' `changes()` does.
 #[derive(Clone, Default)]
 struct Keeper {
+    /// Whether it makes the default call, instead of starting with the history.
+    starts_now: bool,
+    since: Option<TimeMs>,
     position: String,
     positions: BTreeMap<ConversationId, String>,
     copy: Messages,
@@ -116,6 +121,7 @@ impl Keeper {
             purpose: name(purpose),
             position: self.position.clone(),
             relist: true,
+            from_now: self.starts_now,
             ..Default::default()
         };
         let mut watch = calls
@@ -127,6 +133,7 @@ impl Keeper {
             let Some(response) = watch.try_next().await? else {
                 break;
             };
+            self.since = wire::optional_time("since_time", response.since_time)?;
             for changed in &response.conversations {
                 let id = ConversationId(erasure_id(&changed.conversation_id).0);
                 while Box::pin(self.read(calls, id, purpose)).await? {}
@@ -144,7 +151,7 @@ impl Keeper {
         let position = self.positions.remove(&id).unwrap_or_default();
         let chat = &calls.services.chat;
         let page = chat
-            .changes(&calls.tenant, PLATFORM, id, &name(purpose), &position)
+            .changes(&calls.tenant, PLATFORM, id, &name(purpose), &position, self.since)
             .await?;
         for change in page.changes {
             if let Change::Message(new) = &change {
@@ -281,7 +288,10 @@ impl Run {
             sequence,
             purpose: [Purpose::Support, Purpose::ALL[random.random_range(0..3)]][random.random_range(0..2)],
             random,
-            eager: Keeper::default(),
+            eager: Keeper {
+                starts_now: true,
+                ..Keeper::default()
+            },
             sleepy: Keeper::default(),
             done: 0,
         }
@@ -295,6 +305,7 @@ impl Run {
                 calls.put_retention(days).await
             })
             .await?;
+        self.eager = self.followed(self.eager.clone(), usize::MAX).await?;
         for step in steps {
             self.done += 1;
             if matches!(step.1, Op::Days) {

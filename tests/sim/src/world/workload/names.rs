@@ -17,6 +17,7 @@ use crate::history::{Content, Create, Person, Profile, Request, Row, Tenant, Tex
 pub(super) const PURPOSE: &str = "support";
 /// The caller who cancels erasures.
 pub(super) const DPO: Caller = Caller {
+    as_visitor: None,
     role: Role::Dpo,
     name: None,
     country: None,

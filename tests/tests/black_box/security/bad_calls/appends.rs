@@ -16,6 +16,7 @@ pub(super) const STREAM: &str = "/eunoe.chat.v1.ChatService/StreamAppend";
 
 fn append(message: MessageInput) -> AppendMessageRequest {
     AppendMessageRequest {
+        as_visitor: false,
         tenant: TENANT.into(),
         message: Some(message),
     }
@@ -104,6 +105,7 @@ pub(super) fn malformed(world: &World) -> Vec<Row> {
         rows.invalid(name, APPEND_MANY, &many(vec![call]), &field);
     }
     let nothing = AppendMessageRequest {
+        as_visitor: false,
         tenant: TENANT.into(),
         message: None,
     };

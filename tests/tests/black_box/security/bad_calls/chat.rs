@@ -69,6 +69,7 @@ pub(super) fn typing(conversation: &str, participant: Option<Participant>) -> Ty
 
 fn by_ref(reference: impl Into<String>) -> ConversationName {
     ConversationName {
+        as_visitor: String::new(),
         name: Some(conversation_name::Name::ExternalRef(reference.into())),
     }
 }

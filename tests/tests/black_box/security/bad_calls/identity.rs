@@ -61,6 +61,7 @@ pub(super) fn unauthenticated(world: &World) -> Vec<Row> {
 pub(super) fn roles(world: &World) -> Vec<Row> {
     let good = chat::get(Some(by_id(&world.open)));
     let append = AppendMessageRequest {
+        as_visitor: false,
         tenant: TENANT.into(),
         message: Some(message(&world.open, "anna", 96)),
     };
@@ -155,6 +156,7 @@ pub(super) fn people(world: &World) -> Vec<Row> {
 pub(super) fn tenants(world: &World) -> Vec<Row> {
     let good = chat::get(Some(by_id(&world.open)));
     let append = AppendMessageRequest {
+        as_visitor: false,
         tenant: TENANT.into(),
         message: Some(message(&world.open, "anna", 95)),
     };

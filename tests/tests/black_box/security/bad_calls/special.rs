@@ -109,6 +109,7 @@ pub(super) async fn handshakes(world: &World) -> Vec<String> {
 pub(super) async fn over_quota(world: &World) {
     let client = client(world, 1);
     let call = AppendMessageRequest {
+        as_visitor: false,
         tenant: "unknown".into(),
         message: Some(message(&world.open, "anna", 94)),
     };
@@ -170,6 +171,7 @@ pub(super) async fn assert_cancelled_stream_keeps_acked_messages(world: &World) 
     let mut client = client(world, 0);
     for number in 1..=STREAMED {
         let again = AppendMessageRequest {
+            as_visitor: false,
             tenant: TENANT.into(),
             message: Some(message(&id, "dora", number)),
         };

@@ -216,7 +216,14 @@ impl Run {
             return Ok(());
         };
         let value = &self.model.values[at];
-        let fate = self.model.fate_of_removal(value, None);
+        // Only a conversation's first message is annotated, and its annotation goes with it.
+        let of_chat = |it: &Value| it.conversation == value.conversation;
+        let is_first = self.model.values.iter().position(of_chat) == Some(at);
+        let values = self.model.values.iter().enumerate();
+        let reached = values.filter(|(index, it)| {
+            *index == at || (is_first && of_chat(it) && it.annotator.is_some() && !it.is_gone)
+        });
+        let fates = Vec::from_iter(reached.map(|(index, it)| (index, self.model.fate_of_removal(it, None))));
         let Conversation { id, purpose, .. } = self.model.conversations[value.conversation];
         let redacted = self.attempt(move |calls| async move {
             let conversation = ConversationName::Id(id);
@@ -234,12 +241,14 @@ impl Run {
             .await
         });
         let is_redacted = redacted.await?.is_some();
-        let value = &mut self.model.values[at];
+        let value = &self.model.values[at];
         ensure!(
-            is_redacted || fate != Fate::Goes,
+            is_redacted || fates.iter().any(|(_, fate)| *fate != Fate::Goes),
             "the redaction of an unprotected value was refused: {value:?}"
         );
-        value.may_be_gone = is_redacted && fate != Fate::Stays;
+        for (index, fate) in fates {
+            self.model.values[index].may_be_gone |= is_redacted && fate != Fate::Stays;
+        }
         Ok(())
     }
 

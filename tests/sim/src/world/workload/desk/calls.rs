@@ -97,6 +97,7 @@ impl Ticket {
             Who::Agent(_) => Role::Agent,
         };
         Caller {
+            as_visitor: None,
             role,
             name: Some(self.person(who).subject),
             country: None,

@@ -212,6 +212,7 @@ impl Case {
         let target = match scope {
             Scope::Person => Target::Subject(names::reference(self.person)),
             Scope::Chat => Target::Conversation(eunoe_proto::chat::ConversationName {
+                as_visitor: String::new(),
                 name: Some(Name::Id(self.id().to_string())),
             }),
         };

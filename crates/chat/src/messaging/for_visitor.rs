@@ -1,0 +1,55 @@
+//! The writes of a platform that acts for a visitor. Their sequence numbers are the visitor's, because the tenant's would
+//! reveal the private notes.
+
+use eunoe_boxed::boxed;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::data::{MessageAt, ParticipantKind, Viewer};
+use eunoe_types::{Seq, TenantId};
+
+use super::{Ack, ChatService, ConversationName, MessageInput, MessageName, MessageRef, Reader};
+use crate::storage::rejection::no_such_message;
+
+impl ChatService {
+    /// Like [`append`](Self::append), with the ack that the author's token would get.
+    #[boxed]
+    pub async fn append_for_visitor(&self, tenant: &TenantId, message: MessageInput) -> ApiResult<Ack> {
+        if message.author.kind != ParticipantKind::Visitor {
+            return Err(ApiError::invalid(
+                "author.kind",
+                "must be a visitor with `as_visitor`",
+            ));
+        }
+        let ack = self.append(tenant, message).await?;
+        self.without_notes(ack, Viewer::SUBJECT)
+            .await
+            .map_err(ApiError::after_the_effect)
+    }
+
+    /// Finds the message that a platform edits or redacts. With a visitor as reader, it also returns their number for it.
+    #[boxed]
+    pub async fn find_to_change(
+        &self,
+        tenant: &TenantId,
+        reader: &Reader,
+        name: &ConversationName,
+        purpose: &str,
+        message: MessageName,
+    ) -> ApiResult<(MessageRef, Option<Seq>)> {
+        let message = self
+            .resolve_message(tenant, &Reader::Tenant, name, purpose, message)
+            .await?;
+        if *reader == Reader::Tenant {
+            return Ok((message, None));
+        }
+        let id = self.accessible(tenant, reader, name, purpose).await?.id;
+        let viewer = Viewer::SUBJECT;
+        let page = self
+            .context
+            .groups
+            .of(&id)
+            .ask(MessageAt { id, viewer, message })
+            .await?;
+        let (seq, row) = page.messages.first().ok_or_else(no_such_message)?;
+        Ok((MessageRef::Id(row.id), Some(*seq)))
+    }
+}
