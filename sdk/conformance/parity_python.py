@@ -29,7 +29,7 @@ class PythonSdk:
         self._client = eunoe.Client(eunoe.Context.load(cluster.context, tenant=tenant))
         self._chat: Any = None
         self._views: list[eunoe.plain.View] = []
-        self._changes = self._client.changes(purpose=PURPOSE, positions={}, complete=True)
+        self._changes = self._client.changes(purpose=PURPOSE, positions={}, history=True)
 
     def perform(self, op: str, arguments: Json) -> Any:
         if "author" in arguments:
@@ -73,7 +73,7 @@ class PythonSdk:
         self._chat.load_older().result()
         return self._views[-1]
 
-    def changes(self) -> eunoe.plain.CompleteChange:
+    def changes(self) -> eunoe.plain.Change:
         return next(self._changes)
 
     def edit(self, conversation: str, message_id: str, author: eunoe.types.Participant, text: str) -> None:

@@ -1,4 +1,4 @@
-"""A copy that is kept from complete changes, and an open view, both equal a fresh read after every kind of change."""
+"""A copy that is kept from changes, and an open view, both equal a fresh read after every kind of change."""
 
 import json
 import logging
@@ -9,6 +9,7 @@ import pytest
 
 import eunoe
 from eunoe import errors, types
+from test_changes import write_old
 from test_conversation_events import Recorder, texts
 from test_scripted_node import CHAT, ScriptedNode, status
 
@@ -23,7 +24,7 @@ class Keeper:
         self.start(client, **options)
 
     def start(self, client, **options):
-        self.changes = client.changes(**SUPPORT, positions=self.positions, complete=True, **options)
+        self.changes = client.changes(**SUPPORT, positions=self.positions, history=True, **options)
 
     def step(self):
         change = next(self.changes)
@@ -156,15 +157,12 @@ def test_annotations_come_only_on_request(context, client, connect, annotations)
     assert [keeper.step()[1] for _ in range(2)] == [1, 2 if annotations else 3]
 
 
-@pytest.mark.parametrize("complete", [False, True])
-def test_a_tenant_is_waited_for_and_its_positions_fit_one_mode(context, client, connect, when_waiting, complete):
-    when_waiting(lambda: create(client, (ANNA, "one"), (ANNA, "two")))
+def test_a_tenant_is_waited_for_and_read_from_its_first_message(context, client, connect, when_waiting):
+    when_waiting(lambda: write_old(client, "one", "two"))
     positions = {}
     for _ in range(2):
-        change = next(connect(context).changes(**SUPPORT, positions=positions, complete=complete))
+        change = next(connect(context).changes(**SUPPORT, positions=positions))
         assert (change["kind"], change["seq"], change["message"]["text"]) == ("message", 1, "one")
-    with pytest.raises(errors.InvalidArgumentError, match="each mode needs its own"):
-        next(connect(context).changes(**SUPPORT, positions=positions, complete=not complete))
 
 
 def test_the_erasure_of_the_tenant_removes_the_copy(cluster, context, client, connect, when_waiting):
@@ -193,19 +191,39 @@ def test_the_erasure_of_the_tenant_removes_the_copy(cluster, context, client, co
 def test_a_reset_clears_the_positions(context, connect, serve, tmp_path):
     node, positions = ScriptedNode(), eunoe.file_positions(tmp_path)
     client = connect(replace(context, endpoints=[serve(node)]))
-    saved = {"stream": "complete old", CHAT: "complete old", "1" * 32: "complete old", "other": "not a position"}
+    saved = {"stream": "old", CHAT: "old", "1" * 32: "old", "other": "not a position"}
     positions.update(saved)
-    reset = types.WatchChangesResponse(reset=True, position="new", conversations=[{"conversation_id": CHAT}])
+    reset = types.WatchChangesResponse(
+        reset=True, position="new", conversations=[{"conversation_id": CHAT}], since_time={"seconds": 7}
+    )
     node.script["WatchChanges"] = [status("UNAVAILABLE", "FEED_REPLACED", "no_effect"), reset]
     node.script["ListChanges"] = [
         types.ListChangesResponse(position="page", has_more=True),
         types.ListChangesResponse(changes=[{"kind": "CHANGE_KIND_REMOVED", "seq": 7}]),
     ]
-    changes = client.changes(**SUPPORT, positions=positions, complete=True)
+    changes = client.changes(**SUPPORT, positions=positions)
     assert next(changes) == EVERYTHING and dict(positions) == saved
     assert next(changes)["seq"] == 7
-    assert dict(positions) == {"stream": f"complete new {CHAT}", CHAT: "complete page 7", "other": "not a position"}
+    assert dict(positions) == {"stream": f"new {CHAT}", CHAT: "page 7", "other": "not a position"}
     assert [request.position for _, request in node.requests] == ["old", "old", "", "page"]
+    assert node.requests[2][1].since_time.seconds == 7
+
+
+@pytest.mark.parametrize(("new", "handled"), [([], "9"), ([{"kind": "CHANGE_KIND_MESSAGE", "seq": 8}], "7")])
+def test_a_copy_that_was_emptied_in_vain_is_restored(context, connect, serve, new, handled):
+    node, positions = ScriptedNode(), {"stream": "old", CHAT: "page 0"}
+    named = [{"conversation_id": CHAT, "head_seq": 9}]
+    node.script["WatchChanges"] = [types.WatchChangesResponse(position="new", conversations=named)]
+    node.script["ListChanges"] = [
+        types.ListChangesResponse(position="next", changes=[{"kind": "CHANGE_KIND_EDITED", "seq": 1}], has_more=True),
+        types.ListChangesResponse(position="last", changes=new),
+        types.ListChangesResponse(
+            changes=[{"kind": "CHANGE_KIND_REMOVED"}, {"kind": "CHANGE_KIND_RESTORED", "seq": 1}]
+        ),
+    ]
+    keeper = Keeper(connect(replace(context, endpoints=[serve(node)])), positions)
+    assert [keeper.step(), keeper.step()] == [("removed", None), ("restored", 1)]
+    assert [request.position for _, request in node.requests] == ["old", "page", "next", handled]
 
 
 def test_a_reopened_view_is_open_at_its_next_check(context, client, chat, connect, monkeypatch):

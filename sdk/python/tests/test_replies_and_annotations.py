@@ -6,7 +6,6 @@ import pytest
 
 import eunoe
 from eunoe import errors, types
-from test_changes import Started
 from test_conversation import START
 from test_conversation_events import OPTIONS, VISITOR, Recorder, fill, texts
 
@@ -138,16 +137,3 @@ def test_a_visitor_rates_after_closing(person, connect, monkeypatch):
     assert values(desk.history()[1]) == ["secret", "5"]
     with pytest.raises(errors.FailedPreconditionError, match="CLOSED"):
         chat.send("reply", parent_id=answer)
-
-
-@pytest.mark.parametrize("annotations", [False, True])
-def test_changes_have_annotations_only_on_request(context, client, chat, connect, annotations):
-    def write():
-        opened = client.conversation(id=chat, **OPTIONS)
-        opened.annotate(opened.send("1")["id"], "vote", "up")
-        opened.send("3")
-
-    positions, expected = Started(write), [1, 2, 3] if annotations else [1, 3]
-    changes = connect(context).changes(purpose="support", positions=positions, annotations=annotations)
-    assert [next(changes)["message"]["seq"] for _ in expected] == expected
-    assert positions[chat] == "2"

@@ -204,15 +204,6 @@ class Summary(TypedDict):
     """The messages of others after the person's read marker and last message, among the last 100."""
 
 
-class Change(TypedDict):
-    """A new message."""
-
-    kind: NotRequired[Literal["message"]]
-    conversation_id: str
-    seq: NotRequired[int]
-    message: Message
-
-
 class Upsert(TypedDict):
     """Store this message, in the place of any that has its `conversation_id` and `seq`."""
 
@@ -232,7 +223,7 @@ class Removal(TypedDict):
     message: None
 
 
-CompleteChange = Upsert | Removal
+Change = Upsert | Removal
 """One step that keeps a copy equal to a fresh read."""
 
 

@@ -203,16 +203,6 @@ class InboxWatch(_Resumable[types.WatchInboxRequest, types.WatchInboxResponse, t
         return None if is_idle else response
 
 
-class HeadWatch(InboxWatch):
-    """The responses of a watch with `heads_only`, including those that only have a position."""
-
-    def _accept(self, response: types.WatchInboxResponse, is_first: bool) -> types.WatchInboxResponse:
-        super()._accept(response, is_first)
-        if response.heads:
-            self._source.mark_progress()
-        return response
-
-
 class ChangeWatch(_Resumable[types.WatchChangesRequest, types.WatchChangesResponse, types.WatchChangesResponse]):
     """The responses of `WatchChanges`, including those that only have a position."""
 
