@@ -21,7 +21,7 @@ class Step:
 ANNA = {"subject": "visitor/anna", "kind": "visitor"}
 IDA = {"subject": "agent/ida", "kind": "agent"}
 TEA = {"subject": "bot/tea", "kind": "bot"}
-OPEN = Step("conversation", {"purpose": "support", "own_name": "help", "author": ANNA, "title": "Kites"}, name="chat")
+OPEN = Step("conversation", {"purpose": "support", "name": "help", "author": ANNA, "title": "Kites"}, name="chat")
 OPEN_AS_AGENT = Step("conversation", {"purpose": "support", "id": "$chat", "author": IDA})
 FIRST = Step("send", {"text": "first"}, {"seq": 1, "state": "ok", "replayed": False}, name="first")
 BUTTON = {"type": "data", "content_type": "application/vnd.example.button", "base64": "cmVk"}

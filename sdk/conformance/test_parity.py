@@ -152,7 +152,7 @@ def test_both_have_the_same_operations_and_a_scenario_uses_each(together: list[S
     assert set(python["conversation"]) - PYTHON_ONLY <= used
 
 
-@pytest.mark.parametrize("naming", [{"current": True}, {"own_name": "Drachen 🪁"}, {"ref": "ticket-1"}])
+@pytest.mark.parametrize("naming", [{"current": True}, {"name": "Drachen 🪁"}, {"ref": "ticket-1"}])
 def test_both_open_the_same_conversation(together: list[Sdk], naming: Json) -> None:
     python, typescript = (
         sdk.perform("conversation", {"purpose": "support", "author": ANNA, **naming}) for sdk in together
@@ -160,13 +160,10 @@ def test_both_open_the_same_conversation(together: list[Sdk], naming: Json) -> N
     assert python["id"] == typescript["id"]
 
 
-def test_each_released_rule_for_a_name_finds_its_conversation(together: list[Sdk]) -> None:
-    python, typescript = together
-    settings = {"purpose": "support", "author": ANNA}
-    for_visitor = python.perform("conversation", {**settings, "name": "help"})
-    assert typescript.perform("conversation", {**settings, "own_name": "help"}) == for_visitor
-    for_tenant = typescript.perform("conversation", {**settings, "name": "help"})
-    assert for_tenant["id"] != for_visitor["id"]
-    other = {"purpose": "support", "author": {"subject": "visitor/ben", "kind": "visitor"}, "name": "help"}
-    assert "error" in typescript.perform("conversation", other)
-    assert python.perform("conversation", other)["id"] != for_visitor["id"]
+def test_each_visitor_has_their_own_names(together: list[Sdk]) -> None:
+    for sdk in together:
+        anna, ben = (
+            sdk.perform("conversation", {"purpose": "support", "author": author, "name": "help"})
+            for author in (ANNA, {**ANNA, "subject": "visitor/ben"})
+        )
+        assert anna["id"] != ben["id"]

@@ -91,8 +91,6 @@ def test_an_asyncio_handler_is_awaited_and_close_ends_its_task(context):
         ({}, "name"),
         ({"name": "a", "ref": "b"}, "name"),
         ({"name": "a", "current": True}, "name"),
-        ({"name": "a", "own_name": "a"}, "name"),
-        ({"own_name": "a", "author": eunoe.agent("agent/1")}, "own_name"),
         ({"current": True, "author": eunoe.agent("agent/1")}, "author"),
         ({"name": "a", "author": eunoe.agent("agent/1")}, "name"),
         ({"name": "a", "consent": ["support"]}, "notice"),
@@ -153,7 +151,7 @@ def test_current_is_the_open_conversation_or_a_new_one(person, context, connect,
 def test_a_message_has_its_parts_its_edits_and_its_redaction(context, connect):
     client = connect(context)
     visitor = eunoe.visitor("visitor/1")
-    chat = client.conversation(own_name="help", title="Kites", author=visitor, purpose="support")
+    chat = client.conversation(name="help", title="Kites", author=visitor, purpose="support")
     assert chat.title == client.conversation(id=chat.id, purpose="support").title == "Kites"
     first = chat.send("Which kite?")
     assert first["state"] == "ok"
@@ -223,15 +221,15 @@ def test_own_only_leaves_out_a_joined_conversation(context, connect):
         assert {it["id"] for it in listed} == expected
 
 
-def test_an_own_name_follows_the_rule_that_the_sdks_share(person, context, connect):
+def test_a_name_follows_the_rule_that_the_sdks_share(person, context, connect):
     client = connect(context)
     visitor = eunoe.visitor("visitor/1")
-    chat = client.conversation(own_name="hü🪁", author=visitor, **START)
+    chat = client.conversation(name="hü🪁", author=visitor, **START)
     request_id = hashlib.sha256("3 hü🪁 visitor/1".encode()).hexdigest()
     assert client.create_conversation(visitor, purposes=["support"], request_id=request_id).id == chat.id
     assert client.conversation(name="hü🪁", author=visitor, purpose="support").id == chat.id
     own = connect(person("subject", "visitor/2"))
-    assert own.conversation(own_name="help", **START).id == own.conversation(name="help", purpose="support").id
+    assert own.conversation(name="help", **START).id == own.conversation(name="help", purpose="support").id
 
 
 def test_a_summary_of_a_visitor_has_nothing_of_a_private_note(person, connect):

@@ -17,7 +17,6 @@ class Conversations(Parts):
         *,
         purpose: str,
         current: bool = False,
-        own_name: str = "",
         name: str = "",
         id: str = "",
         ref: str = "",
@@ -28,10 +27,10 @@ class Conversations(Parts):
         method: types.ConsentMethod | str | None = None,
         defer_creation: bool = False,
     ) -> Conversation:
-        """Opens a conversation by `current`, `own_name`, `name`, `id` or `ref`. A person's token needs no `author`.
+        """Opens a conversation by `current`, `name`, `id` or `ref`. A person's token needs no `author`.
 
         `current` is the visitor's newest open conversation. If they have none, it is created like one with a new name.
-        `own_name` is a name among the visitor's own conversations, in every SDK. `name` is the same in Python only.
+        `name` is a name among the visitor's own conversations.
 
         A visitor's conversation of this name is created with `title` if it does not exist, as is one with this `ref`
         if `author` is a visitor. That records that `notice` was shown, and a consent by `method` to each purpose in
@@ -43,12 +42,12 @@ class Conversations(Parts):
         """
         author = _arguments.participant(author, "author")
         is_visitor = author is not None and author.kind == VISITOR
-        if sum(map(bool, (current, own_name, name, id, ref))) != 1:
-            raise invalid("name", "give one of current, own_name, name, id and ref")
+        if sum(map(bool, (current, name, id, ref))) != 1:
+            raise invalid("name", "give one of current, name, id and ref")
         if _arguments.strings(consent, "consent") and not notice:
             raise invalid("notice", "a consent needs the notice that was shown")
-        if (own_name or name) and author is not None and not is_visitor:
-            raise invalid("own_name" if own_name else "name", "only a visitor's conversation has a name")
+        if name and author is not None and not is_visitor:
+            raise invalid("name", "only a visitor's conversation has a name")
         if current and author is not None and not is_visitor:
             raise invalid("author", "only a visitor has a current conversation")
         if defer_creation and not current:
@@ -57,7 +56,6 @@ class Conversations(Parts):
             # By the first message, the notice may have changed, or the person may have decided otherwise.
             problem = "cannot be deferred; record it when the person gives or sees it, or open without defer_creation"
             raise invalid("consent" if consent else "notice", problem)
-        name = own_name or name
         opener = as_one_person(self)
         # Without an author, the token says who writes, so it must keep naming this person.
         user = opener if author is None else self
