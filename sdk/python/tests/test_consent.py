@@ -1,4 +1,4 @@
-"""Only a person's action records a consent. Opening `current` again, as a page does when it loads, is none."""
+"""Only a person's action changes a decision. Opening a conversation, as a page does when it loads, is none."""
 
 from dataclasses import replace
 
@@ -82,6 +82,19 @@ def test_a_withdrawal_of_the_chats_purpose_refuses_current_until_the_person_cons
     chat = page.load()
     chat.send("after")
     assert [it["text"] for it in chat.history()] == ["after"]
+
+
+def test_a_new_name_undoes_no_withdrawal(page, client):
+    page.load(current=False, name="first")
+    client.withdraw_consent("anna", purpose="offers")
+    page.load(current=False, name="second")
+    assert states(client) == {"support": CONSENTED, "offers": WITHDRAWN}
+    client.withdraw_consent("anna", purpose="support")
+    with pytest.raises(errors.FailedPreconditionError, match="PURPOSE_ENDED"):
+        page.load(current=False, name="third")
+    assert states(client) == {"support": WITHDRAWN, "offers": WITHDRAWN}
+    page.agree("support")
+    assert page.load(current=False, name="third").send("text")["seq"] == 1
 
 
 def test_a_stored_person_gives_their_first_consent_with_current(page, client):

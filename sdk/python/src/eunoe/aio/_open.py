@@ -34,8 +34,7 @@ class Conversations(Parts):
 
         A visitor's conversation of this name is created with `title` if it does not exist, as is one with this `ref`
         if `author` is a visitor. That records that `notice` was shown, and a consent by `method` to each purpose in
-        `consent`. Repeating a name or `ref` changes no decision. `current` records a consent only for a purpose about
-        which the visitor has never decided. The client's `consent` records a new decision.
+        `consent` about which the visitor has never decided. Only the client's `consent` changes a decision.
 
         With `current` and `defer_creation`, a visitor without a conversation gets an empty one that has no `id`.
         Nothing is stored until its first `send`, so it takes no `notice` or `consent`.
@@ -74,7 +73,9 @@ class Conversations(Parts):
             participants=[] if author is None else [author],
             purposes=[purpose],
         )
-        start = types.StartConversationRequest(conversation=creation, notice=notice, consented_purposes=consent)
+        start = types.StartConversationRequest(
+            conversation=creation, notice=notice, consented_purposes=consent, if_undecided=True
+        )
         if consent or (notice and method):
             start.method = _arguments.enum(types.ConsentMethod, method, "method")
         with _arguments.needed("author", author, NEEDS_AUTHOR, "participants", "subject"):

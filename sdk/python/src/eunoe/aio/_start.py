@@ -42,10 +42,8 @@ async def named(client: Base, start: types.StartConversationRequest, name: str) 
 
 
 async def current(client: Base, start: types.StartConversationRequest) -> types.Conversation:
-    """A page repeats this call when it loads, so it changes no decision."""
     [purpose] = start.conversation.purposes
     subject = next((it.subject for it in start.conversation.participants), "")
-    start.if_undecided = bool(start.consented_purposes)
     for is_first in (True, False):
         try:
             newest = await _newest(client, purpose, subject)
