@@ -93,6 +93,10 @@ SCENARIOS: dict[str, list[Step]] = {
         Step("send", {"text": "a note", "private": True, "parent_id": "$first"}),
         Step("roots", expect=[{"replies": 1, "annotations": [{"name": "vote", "value": "up", **IDA}]}]),
         Step("thread", {"message_id": "$first"}, [{"text": "a note", "private": True, "parent_id": "$first"}]),
+        OPEN,
+        Step("thread", {"message_id": "$first"}, []),
+        Step("send", {"text": "second"}, {"seq": 3}),
+        Step("on", expect={"messages": [{"seq": 1}, {"seq": 3}]}),
     ],
     "reading": [
         OPEN,

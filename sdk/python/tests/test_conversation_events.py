@@ -107,7 +107,8 @@ def test_all_conversations_and_handlers_of_a_client_share_one_stream(context, co
             monkeypatch.setattr(channel, kind, lambda *it, real=real: streams.append(it[1].path) or real(*it))
     # With more endpoints, a move to a leader would open further streams.
     client = connect(replace(context, endpoints=context.endpoints[:1]))
-    chats = [client.conversation(name=name, **OPTIONS) for name in "abc"]
+    ids = [client.conversation(name=name, **OPTIONS).id for name in "abc"]
+    chats = [client.conversation(id=it, purpose="support", author=eunoe.bot("bot/1")) for it in ids]
     recorders = [[Recorder(chat, "message") for _ in range(3)] for chat in chats]
     for name, chat, group in zip("abc", chats, recorders, strict=True):
         chat.send(name)
@@ -168,7 +169,7 @@ def test_the_view_of_an_erased_conversation_has_no_messages(person, connect):
 
 
 def test_the_platform_sees_an_erased_conversation_as_gone(context, chat, connect):
-    opened = connect(context).conversation(id=chat, **OPTIONS)
+    opened = connect(context).conversation(id=chat, purpose="support", author=eunoe.bot("bot/1"))
     opened.send("secret")
     seen = Recorder(opened, "view", "reset")
     seen.until_view("open", ["secret"])

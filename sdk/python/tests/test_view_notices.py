@@ -110,12 +110,13 @@ def test_a_draft_ends_with_its_conversation_or_its_keys(client, chat, seen, caus
 @pytest.mark.parametrize("reason", ["ERASED_MEANWHILE", "POLICY_CHANGED"])
 def test_a_draft_ends_with_a_voided_tail_before_that_resumes(context, client, chat, connect, reason):
     reader = connect(context)
-    seen = viewing(reader.conversation(id=chat, **OPTIONS))
+    opened = reader.conversation(id=chat, **OPTIONS)
+    seen = viewing(opened)
     draft(client, chat, 1, "Try")
     until_drafts(seen, "Try")
     error = errors.AbortedError(reason, "resume from the last position", retryable=True)
     error.retry_after = 10 * TIMEOUT
-    [hub] = reader._hubs._hubs.values()
+    hub, _ = opened._feed._subscription._place
     hub._end(hub._link, error)
     until_drafts(seen)
 

@@ -39,6 +39,8 @@ def written(client, person, monkeypatch):
 def test_the_views_of_all_roles_return_and_follow_again(context, client, person, written, connect, refuse):
     readers = (person("subject", VISITOR), person("agent", "agent/1"), context)
     views = [Recorder(connect(it).conversation(id=written, purpose="support"), "view") for it in readers]
+    page = connect(context).conversation(id=written, purpose="support", author=eunoe.visitor(VISITOR))
+    views.append(Recorder(page, "view"))
     for seen in views:
         seen.until_view("open", ["before"])
     end = refuse(client)

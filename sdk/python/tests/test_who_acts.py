@@ -163,7 +163,8 @@ def test_an_object_with_an_author_follows_the_token_of_the_back_end(person, cont
     chat.send("1")
     seen.until_texts("1")
     login.token = person("platform", "service/2").token
-    end_streams(shared)
+    hub, _ = chat._feed._subscription._place
+    hub._end(hub._link, "again")
     chat.send("2")
     seen.until_texts("1", "2")
 

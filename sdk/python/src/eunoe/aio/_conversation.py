@@ -55,7 +55,7 @@ class Conversation:
         self._author = author
         self._participants = list(found.participants)
         self._deferred = deferred
-        self._target = Target(found.id, purpose)
+        self._target = Target(found.id, purpose, _start.visitor_of(author))
         self._feed = Feed(client, self._target, "" if author is None else author.subject)
         self._typing = TypingSender(client._calls, author)
         self._followers: weakref.WeakSet[Subscription] = weakref.WeakSet()
@@ -178,7 +178,7 @@ class Conversation:
             expected_edits = message.get("edits")
         request = types.EditMessageRequest(
             message_id=_arguments.message_id(message),
-            conversation=types.ConversationName(id=self.id),
+            conversation=self._target.name,
             author=self._author,
             parts=_arguments.parts(parts),
             purpose=self._purpose,
@@ -191,10 +191,11 @@ class Conversation:
     async def redact(self, message: str | plain.Message, reason: types.RedactionReason | str = "withdrawn") -> None:
         """Permanently removes the content of a message.
 
-        A person's token needs `own_changes` in the policy, and reaches only their own. A platform reaches any message.
+        A person's token needs `own_changes` in the policy, and reaches only their own. A platform reaches any message
+        that this object reads.
         """
         message_id = _arguments.message_id(message)
-        await self._client.redact(self.id, message_id=message_id, reason=reason, purpose=self._purpose)
+        await self._client.redact(self._target.name, message_id=message_id, reason=reason, purpose=self._purpose)
         self._feed.refresh()
 
     async def typing(self, active: bool = True) -> None:
@@ -227,15 +228,13 @@ class Conversation:
         return ack
 
     async def _append(self, client: Parts, message: types.MessageInput) -> plain.Ack:
+        request = types.AppendMessageRequest(message=message, as_visitor=bool(self._target.visitor))
         with _arguments.needed("author", self._author, NEEDS_AUTHOR, "author"):
-            response = await client.services.chat.append_message(types.AppendMessageRequest(message=message))
-        return plain.ack(response.ack)
+            return plain.ack((await client.services.chat.append_message(request)).ack)
 
     async def history(self) -> list[plain.Message]:
         """Returns all messages, replies included, oldest first. Annotations are in the messages that they are for."""
-        if not self.id:
-            return []
-        return fold([plain.message(it) async for it in self._client.messages(self.id, purpose=self._purpose)])
+        return fold(await self._list(types.ListMessagesRequest()))
 
     async def roots(self) -> list[plain.Message]:
         """Returns the messages without a parent, oldest first."""
@@ -248,7 +247,8 @@ class Conversation:
     async def _list(self, request: types.ListMessagesRequest) -> list[plain.Message]:
         if not self.id:
             return []
-        request.conversation.id, request.purpose = self.id, self._purpose
+        request.conversation.CopyFrom(self._target.name)
+        request.purpose = self._purpose
         pages = self._client.services.chat.list_messages_pages(request)
         return [plain.message(it) async for page in pages for it in page.messages]
 
@@ -319,7 +319,7 @@ class Conversation:
 
     async def download(self, attachment_id: str | plain.Attachment) -> bytes:
         """Returns the content of one of a message's `attachments`, or of the attachment with this id."""
-        chunks = self._client.download(self.id, _arguments.attachment_id(attachment_id), purpose=self._purpose)
+        chunks = self._client.download(self._target.name, _arguments.attachment_id(attachment_id), purpose=self._purpose)
         return b"".join([it async for it in chunks])
 
     async def mark_read(self, seq: int = 0) -> None:
@@ -328,7 +328,7 @@ class Conversation:
             return
         subject = "" if self._author is None else self._author.subject
         with _arguments.needed("author", self._author, NEEDS_AUTHOR, "subject"):
-            await self._client.mark_read(self.id, subject, purpose=self._purpose, seq=seq)
+            await self._client.mark_read(self._target.name, subject, purpose=self._purpose, seq=seq)
         self._feed.refresh()
 
     async def close_conversation(self) -> None:
@@ -352,8 +352,8 @@ class Conversation:
 
     async def _visitors(self, client: Parts) -> list[str]:
         """Returns the visitor who acts, or else all that the conversation has now."""
-        if self._author is not None and self._author.kind == VISITOR:
-            return [self._author.subject]
+        if self._target.visitor:
+            return [self._target.visitor]
         visitors = [it.subject for it in self._participants if it.kind == VISITOR]
         caller = subject_of(client._calls.token())
         if self.id and not (caller and caller in visitors):

@@ -172,7 +172,7 @@ class Feed:
 
     async def _is_readable(self) -> bool:
         try:
-            found = await self._client.get_conversation(self._target.id, purpose=self._target.purpose)
+            found = await self._client.get_conversation(self._target.name, purpose=self._target.purpose)
         except EunoeError as error:
             if _may_end(error) or self._client._calls.is_temporary(error):
                 return False
@@ -280,11 +280,9 @@ class Feed:
                 complete(loaded)
 
     async def _catch_up(self, reader: _Listener) -> None:
-        name = types.ConversationName(id=self._target.id)
+        name = self._target.name
         if not reader.next_seq:
-            last = await self._client.get_message(
-                self._target.id, message_id=reader.last_public_id, purpose=self._target.purpose
-            )
+            last = await self._client.get_message(name, message_id=reader.last_public_id, purpose=self._target.purpose)
             reader.next_seq = last.seq + 1
         request = types.ListMessagesRequest(
             conversation=name, purpose=self._target.purpose, from_seq=reader.next_seq, page_size=_PAGE_SIZE

@@ -10,7 +10,7 @@ import threading
 import time
 import weakref
 from dataclasses import dataclass, field
-from typing import Literal
+from typing import Any, Literal
 
 from .. import _method, _status, types
 from .._asyncio_transport import Queue, Stream, spawn
@@ -20,6 +20,8 @@ from .._person import rights_of
 from .._retry import Attempts
 from ..errors import EunoeError, UnavailableError
 from ._calls import Calls
+from ._pool import Connection
+from ._streams import TAIL
 
 _TAILS = Method("/eunoe.chat.v1.ChatService/TailConversations", types.TailConversationsResponse)
 # A reader with this many waiting events is unsubscribed until it has taken them, so that it delays no other.
@@ -52,7 +54,7 @@ class _Link:
     token: Metadata
     requests: Queue[types.TailConversationsRequest] = field(default_factory=Queue)
     readers: dict[int, _Reader] = field(default_factory=dict)
-    stream: Stream[types.TailConversationsResponse] | None = None
+    stream: Stream[Any] | None = None
 
 
 class Hub:
@@ -106,18 +108,12 @@ class Hub:
 
     async def _run(self, link: _Link) -> None:
         pool = self._calls.pool
-        timeouts = self._calls.timeouts
+        attempts = Attempts(self._calls.timeouts.call)
         connection = None
         cause = _status.interrupted("the node ended the stream")
         try:
-            connection = await pool.checkout(Attempts(timeouts.call), self._guide, self._avoid, lambda: link.token)
-            stream = connection.channel.duplex(_TAILS, link.requests, connection.metadata, timeouts.stream_silence)
-            link.stream = stream
-            while link is self._link and (response := await stream.read()) is not None:
-                for event in response.events:
-                    self._deliver(link, event, connection.address)
-                if time.monotonic() >= self._review_at:
-                    self._review(link, connection.address)
+            connection = await pool.checkout(attempts, self._guide, self._avoid, lambda: link.token)
+            await self._read(link, connection)
         except EunoeError as error:
             cause = error
             if link is self._link:
@@ -126,6 +122,15 @@ class Hub:
             if link is self._link:
                 self._guide = None
             self._end(link, cause)
+
+    async def _read(self, link: _Link, connection: Connection) -> None:
+        silence = self._calls.timeouts.stream_silence
+        link.stream = stream = connection.channel.duplex(_TAILS, link.requests, connection.metadata, silence)
+        while link is self._link and (response := await stream.read()) is not None:
+            for event in response.events:
+                self._deliver(link, event, connection.address)
+            if time.monotonic() >= self._review_at:
+                self._review(link, connection.address)
 
     def _review(self, link: _Link, address: str) -> None:
         """Starts a move if another node is a clearly better place for the stream than `address`."""
@@ -210,6 +215,27 @@ class Hub:
                 events.put(event.tail)
                 if event.tail.HasField("closed"):
                     self.remove(event.id)
+
+
+class VisitorHub(Hub):
+    """Gives one subscription at a time a stream of its own, because the shared one refuses to read as a visitor."""
+
+    def add(self, request: types.TailConversationRequest, events: Events, token: Metadata) -> int:
+        with self._lock:
+            if self._link is not None:
+                self._end(self._link, "again")
+            self._guide = _method.shard_of(request)
+            return super().add(request, events, token)
+
+    async def _read(self, link: _Link, connection: Connection) -> None:
+        for number, reader in list(link.readers.items()):
+            # This stream names no leader, so nothing must be learnt from it.
+            reader.is_answered = True
+            request = _method.completed(reader.request, self._calls.tenant)
+            silence = self._calls.timeouts.stream_silence
+            link.stream = stream = connection.channel.stream(TAIL, request, connection.metadata, silence)
+            while link is self._link and (tail := await stream.read()) is not None:
+                self._deliver(link, types.SubscriptionEvent(id=number, tail=tail), connection.address)
 
 
 class Hubs:

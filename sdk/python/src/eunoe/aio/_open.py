@@ -8,7 +8,6 @@ from .._arguments import NEEDS_AUTHOR, NEEDS_SUBJECT, invalid
 from . import _start
 from ._base import as_one_person
 from ._conversation import Conversation, Parts
-from ._start import VISITOR
 
 
 class Conversations(Parts):
@@ -36,18 +35,21 @@ class Conversations(Parts):
         if `author` is a visitor. That records that `notice` was shown, and a consent by `method` to each purpose in
         `consent` about which the visitor has never decided. Only the client's `consent` changes a decision.
 
+        If `author` is a visitor, the object reads as that visitor with any credential: it has no private notes, and its
+        sequence numbers count none.
+
         With `current` and `defer_creation`, a visitor without a conversation gets an empty one that has no `id`.
         Nothing is stored until its first `send`, so it takes no `notice` or `consent`.
         """
         author = _arguments.participant(author, "author")
-        is_visitor = author is not None and author.kind == VISITOR
+        visitor = _start.visitor_of(author)
         if sum(map(bool, (current, name, id, ref))) != 1:
             raise invalid("name", "give one of current, name, id and ref")
         if _arguments.strings(consent, "consent") and not notice:
             raise invalid("notice", "a consent needs the notice that was shown")
-        if name and author is not None and not is_visitor:
+        if name and author is not None and not visitor:
             raise invalid("name", "only a visitor's conversation has a name")
-        if current and author is not None and not is_visitor:
+        if current and author is not None and not visitor:
             raise invalid("author", "only a visitor has a current conversation")
         if defer_creation and not current:
             raise invalid("defer_creation", "needs current=True")
@@ -58,10 +60,11 @@ class Conversations(Parts):
         opener = as_one_person(self)
         # Without an author, the token says who writes, so it must keep naming this person.
         user = opener if author is None else self
-        if not (current or name or (ref and is_visitor)):
+        if not (current or name or (ref and visitor)):
             if notice:
                 raise invalid("notice", "a notice needs a name, or a ref and a visitor as the author")
-            found = await opener.get_conversation(id or content.by_ref(ref), purpose=purpose)
+            existing = types.ConversationName(id=id, as_visitor=visitor) if id else content.by_ref(ref)
+            found = await opener.get_conversation(existing, purpose=purpose)
             return Conversation(user, found, purpose, author)
         if name and author is not None:
             # A node keeps the request ids of each person's token apart, but not those of the role platform.
@@ -80,8 +83,8 @@ class Conversations(Parts):
             start.method = _arguments.enum(types.ConsentMethod, method, "method")
         with _arguments.needed("author", author, NEEDS_AUTHOR, "participants", "subject"):
             if defer_creation and not await _start.has_current(opener, start):
-                visitor = author or content.visitor(_person.subject_of(opener._calls.token()))
-                planned = types.Conversation(title=title, participants=[visitor])
+                person = content.visitor(visitor or _person.subject_of(opener._calls.token()))
+                planned = types.Conversation(title=title, participants=[person])
                 deferred = _start.Deferred(start, was_stored=await _start.is_stored(opener, start))
                 return Conversation(user, planned, purpose, author, deferred)
             found = await (_start.current(opener, start) if current else _start.named(opener, start, name))

@@ -7,6 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from .. import types
+from .._arguments import invalid
 from ..errors import AlreadyExistsError, FailedPreconditionError, NotFoundError
 from ._base import Base
 
@@ -20,6 +21,15 @@ class Deferred:
     start: types.StartConversationRequest
     was_stored: bool
     """Whether the visitor was stored at the opening. If they no longer are, they have been erased."""
+
+
+def visitor_of(author: types.Participant | None) -> str:
+    """Returns the reference of an author who is a visitor, or else an empty string."""
+    if author is None or author.kind != VISITOR:
+        return ""
+    if not author.subject:
+        raise invalid("author", "a visitor needs a reference")
+    return author.subject
 
 
 async def entries(client: Base, purpose: str, subject: str, *, own_only: bool) -> AsyncIterator[types.InboxEntry]:

@@ -18,7 +18,7 @@ from ._pool import Connection
 
 Item = TypeVar("Item")
 
-_TAIL = Method("/eunoe.chat.v1.ChatService/TailConversation", types.TailConversationResponse)
+TAIL = Method("/eunoe.chat.v1.ChatService/TailConversation", types.TailConversationResponse)
 _DOWNLOAD = Method("/eunoe.chat.v1.ChatService/GetAttachment", types.GetAttachmentResponse)
 _WATCH_INBOX = Method("/eunoe.desk.v1.DeskService/WatchInbox", types.WatchInboxResponse)
 _WATCH_CHANGES = Method("/eunoe.desk.v1.DeskService/WatchChanges", types.WatchChangesResponse)
@@ -152,7 +152,7 @@ class Tail(_Resumable[types.TailConversationRequest, types.TailConversationRespo
     """
 
     def __init__(self, calls: Calls, request: types.TailConversationRequest) -> None:
-        super().__init__(calls, _TAIL, request)
+        super().__init__(calls, TAIL, request)
         self._last_seq = request.after_seq if request.HasField("after_seq") else None
         self._numbering = Numbering()
 

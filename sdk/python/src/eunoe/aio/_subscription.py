@@ -9,7 +9,7 @@ from .._numbering import Numbering
 from .._target import Target
 from ..errors import EunoeError
 from ._calls import Calls
-from ._hub import Events, Hub, Hubs
+from ._hub import Events, Hub, Hubs, VisitorHub
 
 # A closed conversation has no subscription, but can still be annotated, redacted, erased or reopened.
 _CLOSED_POLL_SECONDS = 15.0
@@ -26,6 +26,7 @@ class Subscription:
         self._target = target
         self._request = types.TailConversationRequest(purpose=target.purpose, after_seq=after_seq)
         self._events: Events = Queue()
+        self._own_hub = VisitorHub(calls) if target.visitor else None
         self._place: tuple[Hub, int] | None = None
         # When to subscribe. `None` while it is subscribed.
         self._due: float | None = 0
@@ -105,14 +106,14 @@ class Subscription:
         self._is_stale = False
         self._is_answered = False
         self._due = None
-        self._request.conversation.id = self._target.id
+        self._request.conversation.CopyFrom(self._target.name)
         try:
             token = self._calls.token()
         except EunoeError as error:
             self._events.put(error)
             return
         self.subject = _person.subject_of(token)
-        hub = self._hubs.of(token)
+        hub = self._own_hub or self._hubs.of(token)
         self._place = (hub, hub.add(self._request, self._events, token))
 
     def _note(self, error: EunoeError) -> None:

@@ -64,7 +64,7 @@ class Timeline:
 
     async def newest(self) -> Page:
         """Reads the page for `replace`. It changes nothing, so a slow read may be abandoned."""
-        found = await self._client.get_conversation(self._target.id, purpose=self._target.purpose)
+        found = await self._client.get_conversation(self._target.name, purpose=self._target.purpose)
         if found.content_state != types.ContentState.CONTENT_STATE_OK:
             return Page("gone")
         page = await self._read_back(max(_PAGE_SIZE, self._lacks), None)
@@ -87,7 +87,7 @@ class Timeline:
         self._take_markers(page.markers)
 
     async def read_state(self) -> None:
-        found = await self._client.get_conversation(self._target.id, purpose=self._target.purpose)
+        found = await self._client.get_conversation(self._target.name, purpose=self._target.purpose)
         self.may_be_reopened = False
         if self.view["state"] == "closed" and found.state == types.ConversationState.CONVERSATION_STATE_OPEN:
             self.view = {**self.view, "state": "open"}
@@ -121,7 +121,7 @@ class Timeline:
     async def _read_back(self, wanted: int, from_seq: int | None) -> Page:
         """Reads until it has `wanted` messages that are not annotations."""
         request = types.ListMessagesRequest(
-            conversation=types.ConversationName(id=self._target.id),
+            conversation=self._target.name,
             purpose=self._target.purpose,
             order=types.Order.ORDER_BACKWARD,
             from_seq=from_seq,
