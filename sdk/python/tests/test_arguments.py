@@ -118,6 +118,35 @@ def test_a_dictionary_still_stands_for_a_message(client, chat):
     assert eunoe.text_of(client.get_message({"id": chat}, 1, **SUPPORT)) == "a"
 
 
+def test_an_unknown_key_or_option_is_refused_and_named(context, client, chat, connect):
+    own, mark = connect(context), {"visibility": "jane"}
+    opened = own.conversation(id=chat, author=VISITOR, **SUPPORT)
+    ack = opened.send("a")
+    message = {"conversation_id": chat, "author": VISITOR, "parts": [{"text": "a"}], **SUPPORT}
+    mistakes = [
+        (lambda: opened.send({"type": "text", "text": "a", **mark}), "parts"),
+        (lambda: opened.send({"type": "quote", "message_id": ack["id"], **mark}), "parts"),
+        (lambda: opened.send({"type": "data", "content_type": "a/b", "base64": "", **mark}), "parts"),
+        (lambda: opened.send({"text": "a", **mark}), "parts"),
+        (lambda: opened.send({"data": {"content_type": "a/b", **mark}}), "parts"),
+        (lambda: opened.edit(ack | mark, "b"), "message"),
+        (lambda: opened.redact(ack | mark), "message"),
+        (lambda: opened.download({"id": CHAT, **mark}), "attachment_id"),
+        (lambda: own.append(chat, {"subject": "a", **mark}, "a", **SUPPORT), "author"),
+        (lambda: own.get_conversation({"id": chat, **mark}, **SUPPORT), "conversation"),
+        (lambda: own.append_many([message | mark]), "messages"),
+        (lambda: own.append_atomically([message | mark]), "messages"),
+    ]
+    for call, field in mistakes:
+        with pytest.raises(errors.InvalidArgumentError) as raised:
+            call()
+        assert (raised.value.field, raised.value.message) == (field, "unknown key 'visibility'")
+    with pytest.raises(TypeError, match="visibility"):
+        opened.send("a", **mark)
+    assert [it["text"] for it in opened.history()] == ["a"]
+    opened.redact(opened.edit(ack, "b"))
+
+
 def test_a_context_without_a_tenant_is_named_as_the_cause(context, serve, connect):
     node = ScriptedNode()
     node.script["GetConversation"] = [refusal("tenant", "tenant: too short", "too short")]

@@ -64,25 +64,20 @@ def test_the_http_url_is_ignored(tmp_path):
     assert eunoe.Context.load(file) == without
 
 
-def test_an_unknown_key_gives_a_warning(tmp_path):
+def test_an_unknown_key_is_refused(tmp_path):
     file = tmp_path / "context.toml"
     tables = ['endpoints = ["a:1"]\nca = "ca"\n', '[roles.platform]\ncert = "c"\nkey = "k"\n', "[[nodes]]\nid = 1\n"]
     file.write_text("".join(tables))
-    without = eunoe.Context.load(file)
+    eunoe.Context.load(file)
     file.write_text("".join(f'{table}later = "secret"\n' for table in tables))
-    with pytest.warns(UserWarning, match="unknown key") as warned:
-        assert eunoe.Context.load(file) == without
-    assert [str(warning.message) for warning in warned] == [
-        f"{file}: the unknown key '{key}' is ignored" for key in ("later", "roles.platform.later", "nodes.0.later")
-    ]
+    with pytest.raises(errors.InvalidArgumentError) as raised:
+        eunoe.Context.load(file)
+    assert str(raised.value) == f"BAD_CONTEXT: {file}: unknown key 'later', 'roles.platform.later', 'nodes.0.later'"
 
 
-def test_a_misspelt_key_is_named_before_the_error(tmp_path):
+def test_a_misspelt_key_is_named_instead_of_the_missing_one(tmp_path):
     (tmp_path / "context.toml").write_text('endpoint = "a:1"\nca = "ca.pem"\ntoken_file = "t"')
-    with (
-        pytest.warns(UserWarning, match="unknown key 'endpoint'"),
-        pytest.raises(errors.InvalidArgumentError, match=r"^BAD_CONTEXT: .*'endpoints' is missing"),
-    ):
+    with pytest.raises(errors.InvalidArgumentError, match=r"^BAD_CONTEXT: .*unknown key 'endpoint'"):
         eunoe.Context.load(tmp_path / "context.toml")
 
 

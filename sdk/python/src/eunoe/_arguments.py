@@ -4,12 +4,15 @@ Protobuf accepts a dictionary in place of a message, and a number or a full name
 """
 
 import base64
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+import re
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from typing import Any
+from typing import Any, TypeVar
 
 from . import types
 from .errors import InvalidArgumentError
+
+_Message = TypeVar("_Message")
 
 NEEDS_AUTHOR = "without a person's token, open the conversation with an author, such as author=eunoe.visitor(...)"
 NEEDS_SUBJECT = "without a token that names the person in its claim sub, name them with subject=..."
@@ -35,11 +38,35 @@ def _not_this(value: object, field: str, expected: str) -> InvalidArgumentError:
     return invalid(field, f"expected {expected}, not a value of the type {type(value).__name__}")
 
 
+def _unknown_key(key: object, field: str) -> InvalidArgumentError:
+    return invalid(field, f"unknown key {key!r}")
+
+
+def _check_keys(value: object, known: Collection[str], field: str) -> None:
+    """Refuses a dictionary with another key, which its caller expects to have an effect."""
+    for key in value if isinstance(value, Mapping) else ():
+        if key not in known:
+            raise _unknown_key(key, field)
+
+
+def _from_keys(kind: Callable[..., _Message], value: Mapping[str, Any], field: str) -> _Message:
+    try:
+        return kind(**value)
+    except ValueError as error:
+        if unknown := re.search(r'has no "(.*)" field', str(error)):
+            raise _unknown_key(unknown[1], field) from None
+        raise
+
+
+def messages(values: Iterable[types.MessageInput]) -> list[types.MessageInput]:
+    return [_from_keys(types.MessageInput, it, "messages") if isinstance(it, Mapping) else it for it in values]
+
+
 def conversation_name(conversation: str | types.ConversationName) -> types.ConversationName:
     if isinstance(conversation, str):
         return types.ConversationName(id=conversation)
     if isinstance(conversation, Mapping):
-        return types.ConversationName(**conversation)
+        return _from_keys(types.ConversationName, conversation, "conversation")
     if isinstance(conversation, types.ConversationName):
         return conversation
     raise _not_this(conversation, "conversation", "a conversation's id or eunoe.by_ref(...)")
@@ -55,7 +82,7 @@ def conversation_id(value: str) -> str:
 
 def participant(value: types.Participant | None, field: str) -> types.Participant | None:
     if isinstance(value, Mapping):
-        return types.Participant(**value)
+        return _from_keys(types.Participant, value, field)
     if value is None or isinstance(value, types.Participant):
         return value
     raise _not_this(value, field, "eunoe.visitor(...), eunoe.agent(...) or eunoe.bot(...)")
@@ -78,17 +105,12 @@ def message_name(seq: int | str | None, message_id: str | None) -> dict[str, Any
     return {"message_ref" if isinstance(seq, str) else "seq": seq}
 
 
-def message_id(message: str | Mapping[str, object]) -> str:
-    found = message.get("id") if isinstance(message, Mapping) else message
+def id_of(value: str | Mapping[str, object], field: str, *kinds: type) -> str:
+    """`value` is an id, or a dictionary of one of the `kinds` in `eunoe.plain`."""
+    _check_keys(value, [key for kind in kinds for key in kind.__annotations__], field)
+    found = value.get("id") if isinstance(value, Mapping) else value
     if not isinstance(found, str):
-        raise _not_this(message, "message", "a message, or its id")
-    return found
-
-
-def attachment_id(attachment: str | Mapping[str, object]) -> str:
-    found = attachment.get("id") if isinstance(attachment, Mapping) else attachment
-    if not isinstance(found, str):
-        raise _not_this(attachment, "attachment_id", "one of a message's attachments, or its id")
+        raise _not_this(value, field, f"an eunoe.plain.{kinds[0].__name__}, or its id")
     return found
 
 
@@ -102,23 +124,26 @@ def _part(value: object) -> types.Part:
     if isinstance(value, types.Part):
         return value
     if isinstance(value, Mapping):
-        return _plain_part(value) if "type" in value else types.Part(**value)
+        return _plain_part(value) if "type" in value else _from_keys(types.Part, value, "parts")
     raise _not_this(value, "parts", "a string, eunoe.data(...), eunoe.quote(...) or eunoe.attachment(...)")
 
 
 def _plain_part(value: Mapping[str, Any]) -> types.Part:
     match value:
-        case {"type": "text", "text": str(text)}:
-            return types.Part(text=text)
-        case {"type": "quote", "message_id": str(message_id)}:
-            return types.Part(quoted_message_id=message_id)
-        case {"type": "data", "content_type": str(content_type), "base64": str(encoded)}:
+        case {"type": "text", "text": str(text), **rest}:
+            part = types.Part(text=text)
+        case {"type": "quote", "message_id": str(message_id), **rest}:
+            part = types.Part(quoted_message_id=message_id)
+        case {"type": "data", "content_type": str(content_type), "base64": str(encoded), **rest}:
             try:
                 decoded = base64.b64decode(encoded, validate=True)
             except ValueError:
                 raise invalid("parts", "the key base64 of a data part is not in Base64") from None
-            return types.Part(data=types.Data(content_type=content_type, value=decoded))
-    raise invalid("parts", "a dictionary must be a TextPart, DataPart or QuotePart of eunoe.plain")
+            part = types.Part(data=types.Data(content_type=content_type, value=decoded))
+        case _:
+            raise invalid("parts", "a dictionary must be a TextPart, DataPart or QuotePart of eunoe.plain")
+    _check_keys(rest, (), "parts")
+    return part
 
 
 def strings(values: Sequence[str], field: str) -> Sequence[str]:

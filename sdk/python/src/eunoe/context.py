@@ -4,7 +4,6 @@ import math
 import os
 import re
 import tomllib
-import warnings
 from collections.abc import Callable, Sequence
 from dataclasses import astuple, dataclass, field
 from pathlib import Path
@@ -90,8 +89,8 @@ class Context:
             table = tomllib.loads(_text_file.read(file, "the context"))
         except tomllib.TOMLDecodeError as error:
             raise bad_context(f"{file}: {error}") from None
-        for unknown in _unknown_keys(table):
-            warnings.warn(f"{file}: the unknown key {unknown!r} is ignored", stacklevel=2)
+        if unknown := _unknown_keys(table):
+            raise bad_context(f"{file}: unknown key {', '.join(map(repr, unknown))}")
 
         def get(within: dict[str, Any], name: str, kind: type[_Value]) -> _Value:
             if isinstance(value := within.get(name), kind):
@@ -123,7 +122,7 @@ def context_file(path: str | Path | None) -> Path:
 
 
 def _unknown_keys(table: dict[str, Any]) -> list[str]:
-    """Returns the keys that are misspelt or from a later release."""
+    """Without a misspelt `token_file`, the client would act with the platform's certificate."""
 
     def within(prefix: str, value: object, *known: str) -> list[str]:
         return [prefix + key for key in value if key not in known] if isinstance(value, dict) else []

@@ -108,7 +108,7 @@ class Chat(Base):
 
         If a message is rejected, the later messages of its conversation are rejected too.
         """
-        return await _batch.append_many(self._calls, messages)
+        return await _batch.append_many(self._calls, _arguments.messages(messages))
 
     async def append_atomically(
         self, messages: Iterable[types.MessageInput], *, expected_head_seq: int | None = None
@@ -117,7 +117,9 @@ class Chat(Base):
 
         With `expected_head_seq`, it fails with the reason `HEAD_DIFFERS` unless that is the last message.
         """
-        request = types.AppendAtomicallyRequest(messages=messages, expected_head_seq=expected_head_seq)
+        request = types.AppendAtomicallyRequest(
+            messages=_arguments.messages(messages), expected_head_seq=expected_head_seq
+        )
         return list((await self.services.chat.append_atomically(request)).acks)
 
     async def get_message(

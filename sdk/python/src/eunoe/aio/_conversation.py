@@ -30,6 +30,10 @@ def _erased() -> EunoeError:
     return FailedPreconditionError("ERASED", "the visitor was erased; open the conversation again to start a new one")
 
 
+def _message_id(message: str | plain.Message) -> str:
+    return _arguments.id_of(message, "message", plain.Message, plain.Ack, plain.Edit)
+
+
 class Parts(Chat, Desk, Erasures):
     """The parts of the client that a conversation object uses."""
 
@@ -177,7 +181,7 @@ class Conversation:
         if expected_edits is None and isinstance(message, Mapping):
             expected_edits = message.get("edits")
         request = types.EditMessageRequest(
-            message_id=_arguments.message_id(message),
+            message_id=_message_id(message),
             conversation=self._target.name,
             author=self._author,
             parts=_arguments.parts(parts),
@@ -194,7 +198,7 @@ class Conversation:
         A person's token needs `own_changes` in the policy, and reaches only their own. A platform reaches any message
         that this object reads.
         """
-        message_id = _arguments.message_id(message)
+        message_id = _message_id(message)
         await self._client.redact(self._target.name, message_id=message_id, reason=reason, purpose=self._purpose)
         self._feed.refresh()
 
@@ -319,7 +323,8 @@ class Conversation:
 
     async def download(self, attachment_id: str | plain.Attachment) -> bytes:
         """Returns the content of one of a message's `attachments`, or of the attachment with this id."""
-        chunks = self._client.download(self._target.name, _arguments.attachment_id(attachment_id), purpose=self._purpose)
+        attachment_id = _arguments.id_of(attachment_id, "attachment_id", plain.Attachment, plain.AttachmentPart)
+        chunks = self._client.download(self._target.name, attachment_id, purpose=self._purpose)
         return b"".join([it async for it in chunks])
 
     async def mark_read(self, seq: int = 0) -> None:
