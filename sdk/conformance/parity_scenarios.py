@@ -130,6 +130,7 @@ SCENARIOS: dict[str, list[Step]] = {
         Step("stream_answer", {"chunks": ["Try"]}, {"error": {"code": "INVALID_ARGUMENT"}}),
         Step("conversation", {"purpose": "support", "id": "$chat", "author": TEA}),
         Step("stream_answer", {"chunks": []}, {"error": {"reason": "EMPTY_ANSWER"}}),
+        Step("stream_answer", {"chunks": ["\n", " "]}, {"error": {"reason": "EMPTY_ANSWER"}}),
         Step("stream_answer", {"chunks": ["Try", " tea"], "parent_id": "$first"}, {"seq": 2, "state": "ok"}),
         Step("mark_read"),
         Step("on", expect={"messages": [{}, {"text": "Try tea", **TEA}], "drafts": [], "read_markers": [{"seq": 2}]}),

@@ -208,6 +208,7 @@ def test_with_asyncio_a_final_refusal_ends_the_wait_for_a_silent_source(context,
     [
         ([], "EMPTY_ANSWER"),
         (["", ""], "EMPTY_ANSWER"),
+        (["\n", " \u00a0\n"], "EMPTY_ANSWER"),
         (["text", b"bytes"], "INVALID_ARGUMENT"),
         (["a" * 1_024] * 257, "INVALID_ARGUMENT"),
     ],

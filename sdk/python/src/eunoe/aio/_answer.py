@@ -43,13 +43,14 @@ async def _read(chunks: AsyncIterable[str], drafter: Drafter, interruption: Inte
                 if drafter.refusal is not None:
                     break
                 text.add(chunk)
-                drafter.show(text.draft)
+                if not text.draft.isspace():
+                    drafter.show(text.draft)
     finally:
         await close_source(source)
         if source is not chunks:
             await close_source(chunks)
     if drafter.refusal is not None:
         raise drafter.refusal
-    if not (whole := text.finish()):
+    if not (whole := text.finish()).strip():
         raise InvalidArgumentError("EMPTY_ANSWER", "the chunks have no text, so nothing was stored", field="chunks")
     return whole

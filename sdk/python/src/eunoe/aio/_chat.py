@@ -94,8 +94,8 @@ class Chat(Base):
     ) -> types.Ack:
         """Shows a bot's text in drafts while `chunks` yields it, and then appends it as one message.
 
-        Nothing is stored if `chunks` fails or has no text, or if a node refuses a draft for good. `chunks` is closed
-        once it has been read.
+        Nothing is stored if `chunks` fails or has only white space, or if a node refuses a draft for good.
+        `chunks` is closed once it has been read.
         """
         part = types.Part(text="", about=_arguments.strings(about, "about"))
         message = content.message(
