@@ -176,10 +176,41 @@ def test_typing_is_throttled_has_no_echo_and_ends_with_a_message(person, connect
     assert not any(it["typing"] for it in own.view)
 
 
-def test_typing_fails_only_without_an_author(context, chat, connect):
-    connect(context).conversation(id=chat, purpose="support", author=eunoe.agent("no participant")).typing()
+def test_typing_shows_before_the_authors_first_message(context, chat, connect, monkeypatch):
+    patch(monkeypatch, "_typing._CALL_SECONDS", TIMEOUT)
+    seen = viewing(connect(context).conversation(id=chat, **OPTIONS))
+    connect(context).conversation(id=chat, purpose="support", author=BOT).typing()
+    until_typing(seen, BOT.subject)
+
+
+@pytest.mark.parametrize("cause", ["removed", "respelt", "closed", "erased visitor"])
+def test_typing_raises_a_lasting_refusal_and_adds_nobody(context, client, chat, connect, monkeypatch, cause):
+    patch(monkeypatch, "_typing._CALL_SECONDS", TIMEOUT)
+    author = eunoe.visitor("zoë") if cause == "erased visitor" else eunoe.agent("zoë")
+    if cause != "closed":
+        client.append(chat, author, "Hello", purpose="support")
+    spelt = eunoe.agent("zoe\u0308") if cause == "respelt" else author
+    opened = connect(context).conversation(id=chat, purpose="support", author=spelt)
+    if cause == "closed":
+        client.close_conversation(chat, purpose="support")
+    elif cause == "erased visitor":
+        client.erase_subject(author.subject)
+    else:
+        request = types.RemoveParticipantRequest(conversation={"id": chat}, purpose="support", subject=author.subject)
+        client.services.desk.remove_participant(request)
+    for _ in range(2):
+        with pytest.raises(errors.InvalidArgumentError, match="must be a participant"):
+            opened.typing()
+    participants = client.get_conversation(chat, purpose="support").participants
+    assert [it.subject for it in participants if it.subject] == ["visitor/1"]
+
+
+def test_typing_needs_an_author_and_ignores_a_temporary_failure(context, chat, connect):
     with pytest.raises(errors.InvalidArgumentError, match=r"\(author\)"):
         connect(context).conversation(id=chat, purpose="support").typing()
+    with Proxy(context.endpoints[0]) as proxy:
+        opened = connect(replace(context, endpoints=[proxy.address])).conversation(id=chat, **OPTIONS)
+    opened.typing()
 
 
 def test_read_markers_are_loaded_followed_and_read_again_after_a_gap(context, client, chat, connect):

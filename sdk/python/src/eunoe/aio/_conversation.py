@@ -61,7 +61,7 @@ class Conversation:
         self._deferred = deferred
         self._target = Target(found.id, purpose, _start.visitor_of(author))
         self._feed = Feed(client, self._target, "" if author is None else author.subject)
-        self._typing = TypingSender(client._calls, author)
+        self._typing = TypingSender(client, self._target, author)
         self._followers: weakref.WeakSet[Subscription] = weakref.WeakSet()
         self._stops = 0
         self._closed = False
@@ -205,10 +205,11 @@ class Conversation:
     async def typing(self, active: bool = True) -> None:
         """Tells the others that the author is typing, or has stopped. Call it at each keystroke.
 
-        It sends one notice in three seconds, and ignores a failure to send it.
+        It sends one notice in three seconds, and ignores a temporary failure. A platform's agent or bot becomes a
+        participant, as with their first message.
         """
         if self.id:
-            await self._typing.send(self.id, active)
+            await self._typing.send(active)
 
     async def annotate(
         self, message_id: str, name: str, value: str, *, private: bool = False, request_id: str | None = None

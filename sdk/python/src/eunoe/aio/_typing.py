@@ -2,13 +2,15 @@
 
 import math
 import time
+import unicodedata
 
 from .. import _person, types
 from .._arguments import NEEDS_AUTHOR, invalid
 from .._method import Method
 from .._retry import Attempts
-from ..errors import EunoeError
-from ._calls import Calls
+from .._target import Target
+from ..errors import EunoeError, InvalidArgumentError
+from ._base import Base
 
 _TYPING = Method("/eunoe.chat.v1.ChatService/Typing", types.TypingResponse)
 # Half of the time for which a view shows a notice.
@@ -17,9 +19,16 @@ _INTERVAL_SECONDS = 3.0
 _CALL_SECONDS = 1.0
 
 
+def _letters(subject: str) -> str:
+    """Is the same for all spellings that a tenant's rule may take for one person."""
+    return "".join(filter(str.isalnum, unicodedata.normalize("NFKD", subject).casefold()))
+
+
 class TypingSender:
-    def __init__(self, calls: Calls, author: types.Participant | None) -> None:
-        self._calls = calls
+    def __init__(self, client: Base, target: Target, author: types.Participant | None) -> None:
+        self._calls = client._calls
+        self._services = client.services
+        self._target = target
         self._author = author
         self._sent_at = -math.inf
 
@@ -27,19 +36,44 @@ class TypingSender:
         """A message has ended the typing, so the next keystroke is news."""
         self._sent_at = -math.inf
 
-    async def send(self, conversation_id: str, active: bool) -> None:
+    async def send(self, active: bool) -> None:
         now = time.monotonic()
         is_known = now < self._sent_at + _INTERVAL_SECONDS if active else self._sent_at == -math.inf
         if is_known:
             return
         self._sent_at = now if active else -math.inf
         try:
-            request = types.TypingRequest(conversation_id=conversation_id, participant=self._who(), active=active)
-            await self._calls.unary(_TYPING, request, Attempts(_CALL_SECONDS))
+            await self._notify(
+                types.TypingRequest(conversation_id=self._target.id, participant=self._who(), active=active)
+            )
         except EunoeError as error:
-            # Only a mistake of the program is worth an exception at a keystroke.
-            if error.field == "author":
+            if not self._calls.is_temporary(error):
+                self.reset()
                 raise
+
+    async def _notify(self, request: types.TypingRequest) -> None:
+        try:
+            await self._calls.unary(_TYPING, request, Attempts(_CALL_SECONDS))
+        except InvalidArgumentError as error:
+            # Only a platform gets this error. A person's token does not find the conversation.
+            if not (error.field == "participant.subject" and request.active and await self._join(request.participant)):
+                raise
+            await self._calls.unary(_TYPING, request, Attempts(_CALL_SECONDS))
+
+    async def _join(self, author: types.Participant) -> bool:
+        """Adds an author whom their first message would add, and so gives no access back to one who was removed."""
+        # A visitor took part when the object was opened, and so has been removed or erased.
+        if self._target.visitor:
+            return False
+        name, purpose = self._target.name, self._target.purpose
+        request = types.GetConversationRequest(conversation=name, purpose=purpose)
+        found = (await self._services.chat.get_conversation(request)).conversation
+        was_removed = any(_letters(it.subject) == _letters(author.subject) for it in found.former_participants)
+        if was_removed or found.state != types.ConversationState.CONVERSATION_STATE_OPEN:
+            return False
+        addition = types.AddParticipantRequest(conversation=name, purpose=purpose, participant=author)
+        await self._services.desk.add_participant(addition)
+        return True
 
     def _who(self) -> types.Participant:
         if self._author is not None:
