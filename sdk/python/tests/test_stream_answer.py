@@ -9,6 +9,7 @@ from dataclasses import replace
 
 import grpc
 import pytest
+from google.rpc import error_details_pb2
 
 import eunoe
 from cluster import TIMEOUT, running_cluster, wait_until
@@ -267,6 +268,31 @@ def test_temporary_failures_of_drafts_are_ignored(context, serve, answer, monkey
     *drafts, append = (request for _, request in node.requests)
     assert [it.message for it in drafts] == [append.message] * 4
     assert all(one.number < other.number for one, other in itertools.pairwise(drafts))
+
+
+def test_drafts_stay_on_one_node_also_beyond_its_rate(context, serve, answer):
+    refusal = status("RESOURCE_EXHAUSTED", "DRAFT_RATE", "no_effect")
+    refusal.details.add().Pack(error_details_pb2.RetryInfo(retry_delay={"nanos": 1_000_000}))
+    nodes = [ScriptedNode() for _ in range(3)]
+    for node in nodes:
+        node.script["SendDraft"] = [refusal, types.SendDraftResponse()] * 99
+        node.script["AppendMessage"] = [types.AppendMessageResponse()]
+    context = replace(context, endpoints=[serve(it) for it in nodes])
+
+    def counts():
+        return sorted(sum(name == "SendDraft" for name, _ in it.requests) for it in nodes)
+
+    with eunoe.Client(context) as client:
+        for number in (1, 2, 3):
+            message = eunoe.message(CHAT, BOT, "text", purpose="support", request_id="answer")
+            client.services.chat.send_draft(types.SendDraftRequest(message=message, number=number))
+    assert counts() == [0, 0, 6]
+    model, done = answer(context, CHAT)
+    model.write("text")
+    wait_until(lambda: sum(counts()) >= 8, "a draft is accepted")
+    model.write(None)
+    done.result(TIMEOUT)
+    assert counts()[:2] == [0, 0]
 
 
 def test_a_draft_that_hangs_delays_neither_the_source_nor_the_append(context, serve, answer, monkeypatch):

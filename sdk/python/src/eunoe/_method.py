@@ -53,7 +53,9 @@ def request_id_of(request: Message) -> str | None:
 
 def shard_of(request: Message) -> int | None:
     """Returns the shard of a request that names a conversation by its id."""
-    holder = next(iter(messages_of(request)), request)
+    holder = (
+        request.message if isinstance(request, types.SendDraftRequest) else next(iter(messages_of(request)), request)
+    )
     name = getattr(holder, "conversation", None)
     named = name.id if isinstance(name, types.ConversationName) else ""
     conversation_id = named or getattr(holder, "conversation_id", "")

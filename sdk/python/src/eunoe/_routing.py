@@ -17,8 +17,10 @@ class Routing:
         self._penalised_until = dict.fromkeys(addresses, -math.inf)
         self._leaders: dict[int, str] = {}
 
-    def order(self, shard: int | None, avoid: str | None) -> list[str]:
-        now, first = time.monotonic(), next(self._turns) % len(self._addresses)
+    def order(self, shard: int | None, avoid: str | None, is_steady: bool) -> list[str]:
+        """With `is_steady`, the nodes take no turns, so the calls for one shard go to the same one."""
+        turn = shard if is_steady and shard is not None else next(self._turns)
+        now, first = time.monotonic(), turn % len(self._addresses)
         leader = self.leader_of(shard)
 
         def rank(address: str) -> tuple[bool, bool, bool]:

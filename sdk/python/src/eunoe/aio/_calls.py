@@ -61,16 +61,19 @@ class Calls:
         calls = self.bound()
         request = _method.completed(request, self.tenant)
         attempts = attempts or Attempts(self.timeouts.call, _method.request_id_of(request))
+        # Each node limits the rate of drafts by itself, so they stay on one.
+        is_draft = isinstance(request, types.SendDraftRequest)
         shard = _method.shard_of(request)
         avoid = None
         while True:
             connection = None
             try:
-                connection = await self.pool.checkout(attempts, shard, avoid, calls.token)
+                connection = await self.pool.checkout(attempts, shard, avoid, calls.token, is_steady=is_draft)
                 timeout = attempts.time_left(self.timeouts.attempt)
                 response, headers = await connection.channel.unary(method, request, connection.metadata, timeout)
             except EunoeError as error:
-                avoid = self.pool.report(connection, error)
+                failed = self.pool.report(connection, error)
+                avoid = avoid if error.reason == "DRAFT_RATE" else failed
                 await sleep(attempts.backoff(error, idempotent=_method.is_idempotent(request)))
                 continue
             if shard is not None and _method.returns_hint(request):

@@ -113,8 +113,8 @@ class Drafter:
         timeout = min(_ATTEMPT_SECONDS, self._calls.timeouts.attempt)
         connection = None
         try:
-            shard = _method.shard_of(request.message)
-            connection = await pool.checkout(Attempts(timeout), shard, self._avoid, self._calls.token)
+            shard = _method.shard_of(request)
+            connection = await pool.checkout(Attempts(timeout), shard, self._avoid, self._calls.token, is_steady=True)
             await connection.channel.unary(_SEND_DRAFT, request, connection.metadata, timeout)
         except EunoeError as error:
             if error.reason == "ABOUT_UNKNOWN" and not self._was_accepted:

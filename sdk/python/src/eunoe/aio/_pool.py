@@ -69,12 +69,18 @@ class Pool:
         return self._credentials.metadata()
 
     async def checkout(
-        self, attempts: Attempts, shard: int | None, avoid: str | None, token: Callable[[], Metadata]
+        self,
+        attempts: Attempts,
+        shard: int | None,
+        avoid: str | None,
+        token: Callable[[], Metadata],
+        *,
+        is_steady: bool = False,
     ) -> Connection:
         """Returns a connection to the first reachable node. A failure here has no effect."""
         self._credentials.refresh()
         failure = _status.connect_timed_out()
-        for address in self.routing.order(shard, avoid):
+        for address in self.routing.order(shard, avoid, is_steady):
             if self._closed:
                 raise _status.client_closed()
             if not (timeout := attempts.time_left(self._context.timeouts.connect)):
