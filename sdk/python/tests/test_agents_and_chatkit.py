@@ -78,13 +78,14 @@ def test_a_session_is_cleared_and_compacted_any_number_of_times(client):
     assert [it.parts[0].text for it in stored(client) if it.parts and it.parts[0].text] == ["summary 9", "next"]
 
 
-def test_a_pop_and_a_compaction_leave_annotations_alone(client, monkeypatch):
+def test_a_pop_passes_annotations_and_a_compaction_redacts_them_with_their_item(client, monkeypatch):
     asyncio.run(session(client).add_items(items_of("old", "popped")))
     [thread] = client.conversations("anna", purpose="support")
     chat = client.conversation(id=thread.id, purpose="support", author=content.visitor("anna"))
     rated, plain, late = stored(client)[0].id, client.append_atomically, ["down"]
     chat.annotate(rated, "vote", "up")
     assert [asyncio.run(session(client).pop_item())] == items_of("popped")
+    assert stored(client)[-1].annotation.value == "up"
 
     def annotate_first(*arguments, **options):
         if late:
@@ -94,7 +95,7 @@ def test_a_pop_and_a_compaction_leave_annotations_alone(client, monkeypatch):
     monkeypatch.setattr(client, "append_atomically", annotate_first)
     compact(session(client), items_of("summary"))
     assert asyncio.run(session(client).get_items()) == items_of("summary")
-    assert [it.annotation.value for it in stored(client) if it.HasField("annotation")] == ["up", "down"]
+    assert [it.HasField("redaction") for it in stored(client) if it.parent_message_id == rated] == [True, True]
 
 
 def interrupt_each_batch(client, monkeypatch, interrupt):

@@ -37,3 +37,12 @@ def test_an_older_edit_does_not_overwrite_a_newer_one(context, chat, connect):
     with pytest.raises(errors.AbortedError, match="EDITS_DIFFER") as raised:
         opened.edit(shown, "older")
     assert not raised.value.retryable and texts(opened.history()) == ["newer"]
+
+
+def test_a_send_that_is_repeated_after_an_edit_needs_the_present_content(context, chat, connect):
+    opened = connect(context).conversation(id=chat, **OPTIONS)
+    opened.edit(opened.send("old", request_id="once"), "new")
+    assert opened.send("new", request_id="once")["replayed"]
+    with pytest.raises(eunoe.EunoeError, match="EDITED_SINCE"):
+        opened.send("other", request_id="once")
+    assert texts(opened.history()) == ["new"]

@@ -30,7 +30,7 @@ def vote_often(client, chat, message_id, count):
 
 def test_the_history_has_the_replies_and_annotations_of_the_nodes_views(context, client, chat, connect):
     opened = connect(context).conversation(id=chat, **OPTIONS)
-    desk = client.conversation(id=chat, purpose="support", author=AGENT)
+    desk = connect(context).conversation(id=chat, purpose="support", author=AGENT)
     root = opened.send("question")["id"]
     reply = desk.send("answer", parent_id=root)["id"]
     opened.send("other", parent_id=None)
@@ -43,7 +43,7 @@ def test_the_history_has_the_replies_and_annotations_of_the_nodes_views(context,
     ack = opened.annotate(reply, "stars", "5", request_id="stars")
     assert opened.annotate(reply, "stars", "5", request_id="stars") == {**ack, "replayed": True}
 
-    first, second, third = history = opened.history()
+    first, second, third = history = desk.history()
     assert [(it["parent_id"], it["replies"], it["annotation"]) for it in history] == [
         (None, 1, None),
         (root, 0, None),
@@ -57,18 +57,19 @@ def test_the_history_has_the_replies_and_annotations_of_the_nodes_views(context,
             "author": "visitor/1",
             "subject": "visitor/1",
             "kind": "visitor",
-            "seq": ack["seq"],
+            # The visitor's number does not count the private annotation.
+            "seq": ack["seq"] + 1,
             "private": False,
         }
     ]
-    assert (opened.roots(), opened.thread(root), opened.thread(third["id"])) == ([first, third], [second], [])
+    assert (desk.roots(), desk.thread(root), desk.thread(third["id"])) == ([first, third], [second], [])
     assert json.loads(json.dumps(history)) == history
     for call in (lambda: opened.thread(None), lambda: opened.annotate(root, "vote", None)):
         with pytest.raises(errors.InvalidArgumentError):
             call()
 
     client.redact(chat, first["annotations"][-1]["seq"], WITHDRAWN, purpose="support")
-    assert values(opened.history()[0]) == values(opened.roots()[0]) == ["public", "private"]
+    assert values(desk.history()[0]) == values(desk.roots()[0]) == ["public", "private"]
     with pytest.raises(errors.FailedPreconditionError, match="PARENT_NESTED"):
         opened.send("nested", parent_id=reply)
     with pytest.raises(errors.NotFoundError):
@@ -76,6 +77,19 @@ def test_the_history_has_the_replies_and_annotations_of_the_nodes_views(context,
     for call in (lambda: opened.thread(""), lambda: opened.annotate("", "vote", "up")):
         with pytest.raises(errors.InvalidArgumentError):
             call()
+
+
+def test_a_redaction_takes_the_annotations_from_an_open_view(context, chat, connect):
+    opened = connect(context).conversation(id=chat, **OPTIONS)
+    root = opened.send("Hallo")["id"]
+    opened.annotate(root, "translation", "Hello")
+    seen = Recorder(opened, "view")
+    until_values(seen, [["Hello"]])
+    opened.redact(root)
+    until_values(seen, [[]])
+    assert seen.view[-1]["messages"] == opened.history() == opened.roots()
+    with pytest.raises(errors.FailedPreconditionError, match="MESSAGE_REDACTED"):
+        opened.annotate(root, "translation", "Hello")
 
 
 def test_roots_has_all_pages_and_reports_more_annotations(context, client, chat, connect):
