@@ -27,7 +27,7 @@ const PURPOSE = "support";
 
 const [path, tenant = ""] = process.argv.slice(2);
 const client = await sdk.connect({ ...(await sdk.readContext({ path })), tenant });
-const changes = client.changes({ purpose: PURPOSE, positions: new Map(), complete: true });
+const changes = client.changes({ purpose: PURPOSE, positions: new Map(), history: true });
 let chat: sdk.OpenConversation | undefined;
 let view: sdk.ConversationView | undefined;
 

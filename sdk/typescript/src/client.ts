@@ -4,10 +4,9 @@ import { newRequestId } from "./calls/requests.js";
 import { bind, type Service } from "./calls/service.js";
 import type { CallOptions } from "./calls/settings.js";
 import { withToken } from "./calls/temporary.js";
-import { type Change, changes, type ChangesOptions, type CompleteChangesOptions } from "./conversation/changes.js";
+import { type Change, changes, type ChangesOptions } from "./conversation/changes.js";
 import { type ConsentOptions, giveConsent } from "./conversation/consent.js";
 import { OpenConversation } from "./conversation/conversation.js";
-import type { CompleteChange } from "./conversation/copy.js";
 import { Hub } from "./conversation/hub.js";
 import { type ConversationOptions, type Deferral, findDeferral, findOrCreate } from "./conversation/open.js";
 import { type PlainSummary, summaries, type SummaryOptions } from "./conversation/summaries.js";
@@ -56,9 +55,7 @@ export interface Client {
   consent(settings: ConsentOptions, options?: CallOptions): Promise<void>;
   /** Yields a person's conversations with previews and unread counts, newest activity first. One call gets 50. */
   summaries(settings: SummaryOptions, options?: CallOptions): AsyncGenerator<PlainSummary, void>;
-  /** Yields all existing messages, and then whatever keeps a copy equal to a fresh read, at least once (role platform). */
-  changes(settings: CompleteChangesOptions, options?: CallOptions): AsyncGenerator<CompleteChange, void>;
-  /** Yields every new message of the tenant at least once, in order for each conversation (role platform). */
+  /** Yields the tenant's new, edited, removed and restored messages at least once (role platform). */
   changes(settings: ChangesOptions, options?: CallOptions): AsyncGenerator<Change, void>;
   /** Cancels all calls and streams, and closes the connections. */
   close(): void;
@@ -107,9 +104,7 @@ export function createClient(pool: Pool): Client {
       return withToken(pool, () => giveConsent(client, settings, options, requestId), options);
     },
     summaries: (settings, options) => summaries(client.desk, settings, options),
-    // Without `complete`, every change is a new message.
-    changes: ((settings: ChangesOptions | CompleteChangesOptions, options?: CallOptions) =>
-      changes(pool, client.chat, settings, options)) as Client["changes"],
+    changes: (settings, options) => changes(pool, settings, options),
     close() {
       pool.close();
     },

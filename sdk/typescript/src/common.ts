@@ -7,9 +7,8 @@ export type { CallOptions, Timeouts } from "./calls/settings.js";
 export type { TokenSource } from "./calls/tokens.js";
 export type { Client } from "./client.js";
 export type { OpenConversation, PlainErasure } from "./conversation/conversation.js";
-export type { Change, ChangesOptions, CompleteChangesOptions } from "./conversation/changes.js";
+export type { Change, ChangesOptions, Removal, Upsert } from "./conversation/changes.js";
 export type { Consent, ConsentOptions } from "./conversation/consent.js";
-export type { CompleteChange, Removal, Upsert } from "./conversation/copy.js";
 export type { ConversationEvents, ConversationView, LiveView } from "./conversation/events.js";
 export type { FollowOptions } from "./conversation/follow.js";
 export type { ConnectionState } from "./conversation/hub.js";
@@ -25,7 +24,7 @@ export type {
   PlainReadMarker,
 } from "./conversation/plain.js";
 export { plainMessage } from "./conversation/plain.js";
-export type { ClearablePositions, Positions } from "./conversation/positions.js";
+export type { Positions } from "./conversation/positions.js";
 export type { Edit, PlainEditAck } from "./conversation/revise.js";
 export type { AnnotationDraft, AnswerOptions, Draft, DraftPart } from "./conversation/sender.js";
 export type { PlainSummary, SummaryOptions } from "./conversation/summaries.js";

@@ -1,13 +1,14 @@
-// A copy that is kept from complete changes, and an open view, both equal a fresh read after every kind of change.
+// A copy that is kept from the changes, and an open view, both equal a fresh read after every kind of change.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 
 import * as sdk from "../src/node.js";
-import { collect, failure } from "./cluster.js";
+import { collect } from "./cluster.js";
 import { clients, cluster, path, purpose, take, texts, watch } from "./shop.js";
 
 const [anna, ben, ida] = [sdk.visitor("v/anna"), sdk.visitor("v/ben"), sdk.agent("agent/ida")];
@@ -31,6 +32,14 @@ async function create(client: sdk.Client, ...messages: [sdk.Participant, string]
   return id;
 }
 
+/** Creates a conversation with one message that is an hour old. */
+async function createOld(client: sdk.Client, text: string) {
+  const time = sdk.timestampFromDate(new Date(Date.now() - 3_600_000));
+  const { id } = await client.chat.create({ profile: sdk.Profile.SUPPORT, participants: [anna], purposes: [purpose], createTime: time });
+  await client.chat.append({ conversationId: id, author: anna, purpose, parts: [sdk.text(text)], time });
+  return id;
+}
+
 async function next<T>(items: AsyncIterator<T, void>) {
   const item = await items.next();
   assert.ok(!item.done);
@@ -40,18 +49,19 @@ async function next<T>(items: AsyncIterator<T, void>) {
 class Keeper {
   /** By "CONVERSATION/SEQ". */
   readonly copy: Record<string, string> = {};
-  changes: AsyncGenerator<sdk.CompleteChange, void>;
+  changes: AsyncGenerator<sdk.Change, void>;
 
   constructor(
     private readonly client: sdk.Client,
-    private readonly positions: sdk.ClearablePositions = new Map(),
+    private readonly positions: sdk.Positions = new Map(),
+    private readonly history = true,
   ) {
-    this.changes = client.changes({ purpose, positions, complete: true });
+    this.changes = client.changes({ purpose, positions, history });
   }
 
   async restart() {
     await this.changes.return();
-    this.changes = this.client.changes({ purpose, positions: this.positions, complete: true });
+    this.changes = this.client.changes({ purpose, positions: this.positions, history: this.history });
   }
 
   async step() {
@@ -152,26 +162,97 @@ test("annotations come only on request", async () => {
   await chat.annotate((await chat.send("first")).id, { name: "vote", value: "up" });
   await chat.send("last");
   for (const annotations of [false, true]) {
-    const changes = client.changes({ purpose, positions: new Map(), complete: true, annotations });
+    const changes = client.changes({ purpose, positions: new Map(), history: true, annotations });
     assert.deepEqual([(await next(changes)).seq, (await next(changes)).seq], [1, annotations ? 2 : 3]);
   }
 });
 
-for (const complete of [false, true]) {
-  test(`with complete: ${complete}, a tenant is waited for, and the positions fit only that mode`, async () => {
-    const client = await connect(`new-${complete}`);
-    const settings = { purpose, positions: new Map<string, string>() };
-    const start = (isComplete: boolean): AsyncGenerator<sdk.Change | sdk.CompleteChange, void> =>
-      isComplete ? client.changes({ ...settings, complete: true }) : client.changes(settings);
-    const first = next(start(complete));
-    await once(process, "warning");
-    await create(client, [anna, "one"], [anna, "two"]);
-    for (const { kind, seq, message } of [await first, await next(start(complete))]) {
-      assert.deepEqual([kind, seq, message?.text], ["message", 1, "one"]);
-    }
-    assert.match((await failure(next(start(!complete)))).message, /each mode needs its own/);
-  });
-}
+test("a tenant that was waited for is read from its first message, however old", async () => {
+  const [client, positions] = [await connect("awaited"), new Map<string, string>()];
+  const start = () => next(client.changes({ purpose, positions }));
+  const first = start();
+  await once(process, "warning");
+  await createOld(client, "one");
+  for (const { kind, seq, message } of [await first, await start()]) {
+    assert.deepEqual([kind, seq, message?.text], ["message", 1, "one"]);
+  }
+});
+
+test("by default the changes start now, and report edits, redactions and erasures", async () => {
+  const [client, positions] = [await connect("default"), new Map<string, string>()];
+  const id = await createOld(client, "old");
+  const keeper = new Keeper(client, positions, false);
+  const first = keeper.step();
+  while (positions.size === 0) await sleep(10);
+  const chat = await client.conversation({ purpose, id, author: anna });
+  const sent = await chat.send("new");
+  assert.equal(await first, "message 2");
+  await chat.edit(sent.id, "newer");
+  assert.deepEqual(await keeper.until({ [`${id}/2`]: "newer" }), ["edited 2"]);
+  await chat.redact(sent.id);
+  assert.deepEqual(await keeper.until({}), ["removed 2"]);
+  await chat.send("last");
+  assert.equal(await keeper.step(), "message 3");
+  await chat.erase();
+  assert.deepEqual(await keeper.until({}), ["removed all"]);
+});
+
+test("a cancelled erasure makes no message new, also if the reader is interrupted", async () => {
+  const client = await connect("cancelled");
+  const [id, keeper] = [await create(client, [anna, "one"]), new Keeper(client)];
+  await keeper.step();
+  const target = { case: "subject", value: anna.subject } as const;
+  const { erasure } = await client.erasures.request({ target, reason, holdSeconds: 3_600 });
+  assert.equal(await keeper.step(), "removed all");
+  await keeper.restart();
+  await client.erasures.cancelErasure({ erasureId: erasure.id });
+  await collect(client.erasures.watch({ erasureId: erasure.id }));
+  await say(client, id, anna, "two");
+  assert.deepEqual(await keeper.until({ [`${id}/1`]: "one", [`${id}/2`]: "two" }), ["removed all", "restored 1", "message 2"]);
+});
+
+test("a busy conversation does not delay another", async () => {
+  const client = await connect("busy");
+  const ids = [await create(client, [anna, "one"]), await create(client, [ben, "one"])];
+  const keeper = new Keeper(client);
+  await keeper.until(Object.fromEntries(ids.map((id) => [`${id}/1`, "one"])));
+  await keeper.restart();
+  const flood = (conversationId: string) =>
+    client.chat.appendMany(Array.from({ length: 40 }, () => ({ conversationId, author: ida, purpose, parts: [sdk.text("more")] })));
+  await Promise.all(ids.map(flood));
+  const seen = new Set<string>();
+  // Whichever is read grows faster than it is handled.
+  for (let count = 0; seen.size < 2; count++) {
+    assert.ok(count < 200);
+    const { conversationId = "", seq = 0 } = await next(keeper.changes);
+    if (seq > 1) seen.add(conversationId);
+    if (count % 20 === 0) await flood(conversationId);
+  }
+});
+
+test("the positions of 0.4.0 for new messages continue, also after an interruption", async () => {
+  const client = await connect("heads");
+  await createOld(client, "before the start");
+  const id = await create(client, [anna, "handled"], [anna, "waiting"]);
+  const keeper = new Keeper(client, new Map([["stream", `${Date.now() - 60_000} AQID`], [id, "1"]]), false);
+  assert.equal(await keeper.step(), "removed all");
+  await keeper.restart();
+  const steps = await keeper.until({ [`${id}/1`]: "handled", [`${id}/2`]: "waiting" });
+  assert.deepEqual(steps, ["removed all", "restored 1", "message 2"]);
+  await say(client, id, anna, "later");
+  assert.equal(await keeper.step(), "message 3");
+});
+
+test("the positions of 0.4.0 for a copy continue", async () => {
+  const [client, positions] = [await connect("prefixed"), new Map<string, string>()];
+  const [id, keeper] = [await create(client, [anna, "one"]), new Keeper(client, positions)];
+  await keeper.step();
+  await say(client, id, anna, "two");
+  await keeper.step();
+  await keeper.restart();
+  for (const [key, value] of positions) positions.set(key, `complete ${value.replace(/:\d+/, "")}`);
+  assert.equal(await keeper.step(), "message 2");
+});
 
 test("the erasure of the tenant removes the copy, and then the positions", async () => {
   const [client, directory] = [await connect("ended"), join(cluster.dir, "ended")];
@@ -193,7 +274,7 @@ test("the erasure of the tenant removes the copy, and then the positions", async
   assert.equal((await first).message?.text, "new");
 
   // A reader that was stopped meanwhile finds another tenant under the name.
-  late.set(id, "complete old");
+  late.set(id, "old");
   const other = new Keeper(client, late);
   assert.deepEqual([await other.step(), late.has(id)], ["removed all", true]);
   assert.deepEqual([await other.step(), late.has(id)], ["message 1", false]);

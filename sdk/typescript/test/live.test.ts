@@ -149,20 +149,22 @@ test("summaries have previews and unread counts, and a visitor's have nothing of
   assert.deepEqual(await collect(platform.summaries({ purpose, subject: "v/6" })), [{ ...expected, unread: 0 }]);
 });
 
-test("changes continue from saved positions, and repeat only the message that was being handled", async () => {
+test("changes continue from saved positions, and repeat only the page that was being handled", async () => {
   const [chat, directory] = [await asVisitor("v/7"), join(cluster.dir, "positions")];
   /** Reads this test's messages up to one, which it does not finish. */
   const readTo = async (last: string) => {
     const seen = [];
     for await (const { conversationId, message } of platform.changes({ purpose, positions: sdk.filePositions(directory) })) {
-      if (message.author.subject === "v/7") seen.push([conversationId === chat.id, message.text]);
-      if (message.text === last) break;
+      if (message?.author.subject === "v/7") seen.push([conversationId === chat.id, message.text]);
+      if (message?.text === last) break;
     }
     return seen;
   };
   const first = readTo("b");
   while (!existsSync(join(directory, "stream"))) await sleep(10);
-  await Promise.all([chat.send("a"), chat.send("b")]);
+  await chat.send("a");
+  while (!existsSync(join(directory, chat.id))) await sleep(10);
+  await chat.send("b");
   assert.deepEqual(await first, [[true, "a"], [true, "b"]]);
   await appendFile(join(directory, "stream"), "\r\n");
   await chat.send("c");
@@ -172,8 +174,10 @@ test("changes continue from saved positions, and repeat only the message that wa
   assert.deepEqual((await live).at(-1), [false, "d"]);
   for (const name of await readdir(directory)) assert.match(name, /^(stream|[0-9a-f]{32})$/);
   assert.equal((await failure(collect(agent.changes({ purpose, positions: new Map() })))).code, "PERMISSION_DENIED");
-  const damaged = new Map([["stream", "x"]]);
-  assert.equal((await failure(collect(platform.changes({ purpose, positions: damaged })))).reason, "REQUEST_MALFORMED");
+  for (const [damaged, reason] of [["", "REQUEST_MALFORMED"], ["x y", "REQUEST_MALFORMED"], ["x", "INVALID_FIELD"]] as const) {
+    const positions = new Map([["stream", damaged]]);
+    assert.equal((await failure(collect(platform.changes({ purpose, positions })))).reason, reason);
+  }
 });
 
 test("a bundler for browsers chooses the browser build, which needs no React", async () => {

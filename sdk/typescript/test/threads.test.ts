@@ -62,9 +62,9 @@ test("changes have annotations only on request", async () => {
     };
     // The first saved position shows that the changes have started.
     const set = async (key: string, value: string) => saved.size === 0 ? (saved.set(key, value), write()) : saved.set(key, value);
-    const positions = { get: (key: string) => saved.get(key), set, delete: (key: string) => saved.delete(key) };
+    const positions = { get: (key: string) => saved.get(key), set, delete: (key: string) => saved.delete(key), clear: () => saved.clear() };
     for await (const { conversationId, message } of platform.changes({ purpose, positions, annotations })) {
-      if (conversationId === chat.id && seqs.push(message.seq) && message.text === "last") break;
+      if (conversationId === chat.id && message && seqs.push(message.seq) && message.text === "last") break;
     }
     assert.deepEqual(seqs, expected);
   }

@@ -2,10 +2,10 @@
 import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
-import { type ClearablePositions, STREAM } from "../conversation/positions.js";
+import { type Positions, STREAM } from "../conversation/positions.js";
 
 /** Returns positions that survive a crash. Only one process may use a directory at a time. */
-export function filePositions(directory: string): ClearablePositions {
+export function filePositions(directory: string): Positions {
   const partial = join(directory, "partial");
   const remove = (key: string): Promise<void> => rm(join(directory, key), { force: true });
   return {
