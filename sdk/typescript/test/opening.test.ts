@@ -29,6 +29,17 @@ for (const caller of ["a visitor", "a platform"]) {
   });
 }
 
+test("a chat with a new name or ref undoes no withdrawal", async () => {
+  const settings = { purpose, notice: "chat", consent, author: sdk.visitor("v/tickets") };
+  await platform.conversation({ ...settings, ref: "first" });
+  assert.equal(await stateOf("v/tickets"), "CONSENTED");
+  await withdraw("v/tickets");
+  for (const naming of [{ ref: "second" }, { name: "third" }]) {
+    await platform.conversation({ ...settings, ...naming });
+    assert.equal(await stateOf("v/tickets"), "WITHDRAWN");
+  }
+});
+
 test("after a withdrawal of the chat's own purpose, the current chat is refused until the visitor consents", async () => {
   const client = await connect({ role: "subject", subject: "v/own" });
   const open = () => client.conversation({ ...load, purpose: "news" });

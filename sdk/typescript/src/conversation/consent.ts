@@ -36,8 +36,7 @@ interface Choices extends ConsentFields, Pick<ConsentOptions, "notice" | "notice
   requestId?: string | undefined;
 }
 
-export function consentFields(consent: Consent | undefined): ConsentFields {
-  if (consent === undefined) return {};
+export function consentFields(consent: Consent): ConsentFields {
   checkKeys({ name: "the consent", keys: ["purposes", "method"] }, consent);
   if (!Array.isArray(consent.purposes)) {
     throw malformed('a consent must be like { purposes: ["support"], method: "checkbox" }', "consent");

@@ -13,9 +13,6 @@ import { entriesOf } from "./summaries.js";
 const NAMING_KEYS = ["current", "ownName", "name", "id", "ref"];
 export const CONVERSATION_KEYS = ["purpose", ...NAMING_KEYS, "deferCreation", "title", "notice", "consent", "author"];
 
-/** Marks options that are used without the person's action, so that their consent changes no decision. */
-export const UNPROMPTED = Symbol("unprompted");
-
 /** Names a conversation by exactly one of `current`, `ownName`, `name`, `id` and `ref`. */
 export interface ConversationOptions {
   /** The purpose of every read and write. */
@@ -42,10 +39,7 @@ export interface ConversationOptions {
   title?: string | undefined;
   /** Records that the visitor was shown the current version of this notice. */
   notice?: string | undefined;
-  /**
-   * Records a consent. With `current`, it does so only for the purposes about which the visitor has no decision.
-   * With a new `ownName`, `name` or `ref`, it also undoes a withdrawal.
-   */
+  /** Records a consent to the purposes about which the visitor has no decision. `client.consent` changes one. */
   consent?: Consent | undefined;
   /** Who writes, such as `visitor("visitor/1")`. Default: the person whom the token names. */
   author?: pb.Participant | undefined;
@@ -61,7 +55,7 @@ interface Opening {
 
 export async function findOrCreate(
   client: Client,
-  settings: ConversationOptions & { [UNPROMPTED]?: boolean },
+  settings: ConversationOptions,
   options?: CallOptions,
 ): Promise<pb.Conversation> {
   checkSettings(settings);
@@ -71,8 +65,7 @@ export async function findOrCreate(
     const conversation = id === undefined ? byRef(ref ?? "") : byId(id);
     return present((await client.chat.getConversation({ conversation, purpose }, options)).conversation);
   }
-  const choices = consentFields(settings.consent);
-  if (settings.consent && (current || settings[UNPROMPTED])) choices.ifUndecided = true;
+  const choices = settings.consent === undefined ? {} : { ...consentFields(settings.consent), ifUndecided: true };
   try {
     const opening = { client, settings, choices, options };
     if (current) return await findOrCreateCurrent(opening);

@@ -7,7 +7,7 @@ import { type Consent, giveConsent } from "../conversation/consent.js";
 import type { OpenConversation } from "../conversation/conversation.js";
 import { GONE, type LiveView, LOADING, NOT_CREATED } from "../conversation/events.js";
 import type { ConnectionState } from "../conversation/hub.js";
-import { checkSettings, type ConversationOptions, findDeferral, UNPROMPTED } from "../conversation/open.js";
+import { checkSettings, type ConversationOptions, findDeferral } from "../conversation/open.js";
 import type { EunoeError } from "../error.js";
 import { warn } from "../warn.js";
 import { type Outbox, outboxOf, type Reader } from "./outbox.js";
@@ -103,7 +103,7 @@ export class Visit implements Reader, Status {
       }
     }
     const key = JSON.stringify([settings.notice, consent]);
-    const opening = { ...settings, consent: outbox.usedConsents.has(key) ? undefined : consent, [UNPROMPTED]: true };
+    const opening = { ...settings, consent: outbox.usedConsents.has(key) ? undefined : consent };
     const conversation = await client.conversation(opening, outbox.options);
     outbox.usedConsents.add(key);
     if (!this.#stopped.signal.aborted || outbox.readers.size === 0) outbox.conversation = conversation;
