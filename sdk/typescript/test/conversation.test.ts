@@ -73,10 +73,10 @@ test("every value survives JSON, and an ack counts what was masked", async () =>
   assert.deepEqual(JSON.parse(JSON.stringify([ack, history])), [ack, history]);
 });
 
-test("a platform cannot give one name to two visitors, and options that conflict are refused", async () => {
+test("a platform cannot give one ref to two visitors, and options that conflict are refused", async () => {
   const open = (settings: object) => platform.conversation({ purpose, ...settings });
-  const { id } = await open({ name: "shared", author: sdk.visitor("v/6") });
-  await failure(open({ name: "shared", author: sdk.visitor("v/7") }));
+  const { id } = await open({ ref: "shared", author: sdk.visitor("v/6") });
+  assert.equal((await failure(open({ ref: "shared", author: sdk.visitor("v/7") }))).reason, "CONVERSATION_DIFFERS");
   const consent = { purposes: ["marketing"], method: "checkbox" };
   const named = [{ consent }, { notice: "chat", consent: true }, { titel: "x" }].map((it) => ({ name: "n", ...it }));
   for (const settings of [{}, { name: "" }, { id, name: "n" }, { id, notice: "chat" }, ...named]) {

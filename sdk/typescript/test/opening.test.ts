@@ -74,15 +74,17 @@ test("an erased visitor's current chat is a new one, with a new consent", async 
   assert.equal(await stateOf("v/erased"), "CONSENTED");
 });
 
-test("an own name is one conversation for each visitor, by the rule that the SDKs share", async () => {
-  const open = (subject: string) => platform.conversation({ purpose, ownName: "help 🪁", author: sdk.visitor(subject) });
+test("a name is one conversation for each visitor, by the rule that the SDKs share", async () => {
+  const open = (subject: string) => platform.conversation({ purpose, name: "help 🪁", author: sdk.visitor(subject) });
   const { id } = await open("v/1");
   assert.notEqual((await open("v/2")).id, id);
-  const name = createHash("sha256").update("6 help 🪁 v/1").digest("hex");
-  assert.equal((await platform.conversation({ purpose, name, author: sdk.visitor("v/1") })).id, id);
+  const requestId = createHash("sha256").update("6 help 🪁 v/1").digest("hex");
+  const creation = { requestId, profile: sdk.Profile.SUPPORT, participants: [sdk.visitor("v/1")], purposes: [purpose] };
+  assert.equal((await platform.chat.create(creation)).id, id);
   const client = await connect({ role: "subject", subject: "v/3" });
-  const own = await client.conversation({ purpose, ownName: "help" });
-  assert.equal((await client.conversation({ purpose, name: "help" })).id, own.id);
+  const own = await client.conversation({ purpose, name: "help" });
+  assert.equal((await client.chat.create({ requestId: "help", purposes: [purpose] })).id, own.id);
+  assert.equal((await failure(platform.conversation({ purpose, name: "help", author: sdk.agent("agent/1") }))).field, "author");
 });
 
 test("a new tenant has no summaries, and its first call may open the current chat", async () => {

@@ -10,10 +10,10 @@ import { byId, byRef } from "../input.js";
 import { type Consent, type ConsentFields, consentFields, recordChoices } from "./consent.js";
 import { entriesOf } from "./summaries.js";
 
-const NAMING_KEYS = ["current", "ownName", "name", "id", "ref"];
+const NAMING_KEYS = ["current", "name", "id", "ref"];
 export const CONVERSATION_KEYS = ["purpose", ...NAMING_KEYS, "deferCreation", "title", "notice", "consent", "author"];
 
-/** Names a conversation by exactly one of `current`, `ownName`, `name`, `id` and `ref`. */
+/** Names a conversation by exactly one of `current`, `name`, `id` and `ref`. */
 export interface ConversationOptions {
   /** The purpose of every read and write. */
   purpose: string;
@@ -25,11 +25,6 @@ export interface ConversationOptions {
    */
   deferCreation?: boolean | undefined;
   /** Creates or opens the conversation with this name among the visitor's own. It is the same in every SDK. */
-  ownName?: string | undefined;
-  /**
-   * Creates the conversation, or opens the one that was created under this name. With a visitor's token, each
-   * visitor has their own names. A platform's names are shared by its tenant. It must not identify a person.
-   */
   name?: string | undefined;
   /** Opens an existing conversation. */
   id?: string | undefined;
@@ -59,7 +54,7 @@ export async function findOrCreate(
   options?: CallOptions,
 ): Promise<pb.Conversation> {
   checkSettings(settings);
-  const { purpose, current, ownName, name, id, ref, notice, author } = settings;
+  const { purpose, current, name, id, ref, notice, author } = settings;
   if (id !== undefined || (ref !== undefined && !isVisitor(author))) {
     if (notice !== undefined) throw malformed("a notice needs a name, or a ref and a visitor as author", "notice");
     const conversation = id === undefined ? byRef(ref ?? "") : byId(id);
@@ -69,7 +64,7 @@ export async function findOrCreate(
   try {
     const opening = { client, settings, choices, options };
     if (current) return await findOrCreateCurrent(opening);
-    return await create(opening, ownName === undefined ? name : await requestIdFor(ownName, author));
+    return await create(opening, name && (await requestIdFor(name, author)));
   } catch (thrown) {
     const { code, field = "" } = fromThrown(thrown);
     if (author !== undefined || code !== "INVALID_ARGUMENT" || !/(participants|subject)$/.test(field)) throw thrown;
@@ -119,10 +114,10 @@ async function isStored(client: Client, settings: ConversationOptions, options: 
 
 export function checkSettings(settings: ConversationOptions): void {
   checkKeys({ name: "the conversation's options", keys: CONVERSATION_KEYS, isOfMessage: true }, settings);
-  const { current, ownName, name, id, ref, notice, consent, author } = settings;
-  const given = [ownName, name, id, ref, current ? "current" : undefined].filter((it) => it !== undefined);
+  const { current, name, id, ref, notice, consent, author } = settings;
+  const given = [name, id, ref, current ? "current" : undefined].filter((it) => it !== undefined);
   if (given.length !== 1 || !given[0]) {
-    throw malformed("a conversation needs exactly one of current, ownName, name, id and ref");
+    throw malformed("a conversation needs exactly one of current, name, id and ref");
   }
   if (settings.deferCreation && !current) throw malformed("needs the option current", "deferCreation");
   // By the first message, the notice may have another version, and the consent may be withdrawn.
@@ -134,8 +129,8 @@ export function checkSettings(settings: ConversationOptions): void {
   if (typeof author === "string") {
     throw malformed("must not be a string; use visitor(subject), agent(subject) or bot(subject)", "author");
   }
-  if ((current || ownName !== undefined) && author !== undefined && !isVisitor(author)) {
-    throw malformed(`only a visitor has ${current ? "a current conversation" : "own names"}`, "author");
+  if ((current || name !== undefined) && author !== undefined && !isVisitor(author)) {
+    throw malformed(`only a visitor has ${current ? "a current conversation" : "named conversations"}`, "author");
   }
 }
 
@@ -199,13 +194,13 @@ async function findOrCreateCurrent(opening: Opening): Promise<pb.Conversation> {
   }
 }
 
-/** A platform's names are shared by its tenant, so they must differ by visitor without containing a reference. */
+/** A platform's request ids are shared by its tenant, so they must differ by visitor without containing a reference. */
 async function nameAfter(id: string, visitor: pb.Participant | undefined): Promise<string> {
   return visitor === undefined ? `current/${id}` : `current/${id}/${await sha256(visitor.subject)}`;
 }
 
-async function requestIdFor(ownName: string, visitor: pb.Participant | undefined): Promise<string> {
-  return visitor === undefined ? ownName : sha256(`${String([...ownName].length)} ${ownName} ${visitor.subject}`);
+async function requestIdFor(name: string, visitor: pb.Participant | undefined): Promise<string> {
+  return visitor === undefined ? name : sha256(`${String([...name].length)} ${name} ${visitor.subject}`);
 }
 
 async function sha256(text: string): Promise<string> {
@@ -213,7 +208,7 @@ async function sha256(text: string): Promise<string> {
   return Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
-/** A platform that uses one name for two visitors would otherwise show each the other's messages. */
+/** A platform that uses one ref for two visitors would otherwise show each the other's messages. */
 function requireOwn({ participants }: pb.Conversation, visitor: pb.Participant): void {
   if (participants.some(({ subject }) => subject === visitor.subject)) return;
   const description = "the name or ref belongs to a conversation of another visitor, or of an erased one";

@@ -45,8 +45,8 @@ const outboxes = new WeakMap<Client, Map<string, Outbox>>();
 
 /** Options that differ only in what they record or give a new conversation have the same outbox. */
 export function outboxOf(client: Client, person: Person | undefined, settings: ConversationOptions): Outbox {
-  const { purpose, current, ownName, name, id, ref, author } = settings;
-  const key = JSON.stringify([person, purpose, Boolean(current), ownName, name, id, ref, author?.subject, author?.kind]);
+  const { purpose, current, name, id, ref, author } = settings;
+  const key = JSON.stringify([person, purpose, Boolean(current), name, id, ref, author?.subject, author?.kind]);
   const all = outboxes.get(client) ?? new Map<string, Outbox>();
   const outbox = all.get(key) ?? new Outbox(client, purpose, acting(undefined, new Actor(person)));
   outboxes.set(client, all.set(key, outbox));
