@@ -29,8 +29,8 @@ async function keyOf(shop: Page) {
 
 /** Clients with only a token: one that uses gRPC, and one that calls the nodes as the pages do. */
 async function clientsFor(stack: Stack, token: string): Promise<Client[]> {
-  const options = { ...(await readContext({ path: stack.context, token })), tenant: TENANT, token };
-  return [await connect(options), connectAsBrowser({ ...options, endpoints: await stack.nodeUrls() })];
+  const options = { ...(await readContext({ path: stack.context, token })), tenant: TENANT };
+  return [await connect(options), connectAsBrowser({ tenant: TENANT, token, endpoints: await stack.nodeUrls() })];
 }
 
 function refused(call: Promise<unknown>, code: string, reason?: string) {

@@ -3,6 +3,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import type { Transport } from "@connectrpc/connect";
 import { createGrpcWebTransport } from "@connectrpc/connect-web";
 
+import { checkKeys } from "./calls/keys.js";
 import { type Link, parseEndpoint, Pool } from "./calls/pool.js";
 import { resolveTimeouts, type Timeouts } from "./calls/settings.js";
 import { only } from "./calls/stream.js";
@@ -28,6 +29,7 @@ export interface BrowserOptions {
 
 /** Returns a client. Nothing is sent before its first call. */
 export function connect(options: BrowserOptions): Client {
+  checkKeys({ name: "the client's options", keys: ["endpoints", "tenant", "token", "timeouts", "fetch"] }, options);
   const { tenant = "" } = options;
   const send: typeof fetch = options.fetch ?? ((url, init) => fetch(url, init));
   const links = options.endpoints.map((endpoint): Link => {

@@ -98,7 +98,7 @@ export function createClient(pool: Pool): Client {
       const found = await withToken(pool, open, options);
       return new OpenConversation(client, hub, found, settings, actorOf(options).person);
     },
-    consent(settings, given) {
+    async consent(settings, given) {
       const options = acting(given);
       const requestId = newRequestId();
       return withToken(pool, () => giveConsent(client, settings, options, requestId), options);

@@ -1,7 +1,9 @@
 // Shorthands for the nested values of requests.
 import { create } from "@bufbuild/protobuf";
 
+import { checkRequest } from "./calls/keys.js";
 import {
+  AttachmentSchema,
   type ConversationName,
   ConversationNameSchema,
   type Message,
@@ -44,6 +46,7 @@ export function text(value: string): Part {
 
 /** A part that references an upload. */
 export function attachment(value: { id: string; name: string; contentType: string }): Part {
+  checkRequest(AttachmentSchema, value);
   return create(PartSchema, { content: { case: "attachment", value } });
 }
 

@@ -1,5 +1,6 @@
 // The entry point for Node.js: gRPC over HTTP/2, with mutual TLS or a token.
 import { Call } from "./calls/call.js";
+import { checkKeys } from "./calls/keys.js";
 import { Pool } from "./calls/pool.js";
 import { resolveTimeouts, type Timeouts } from "./calls/settings.js";
 import { Tokens } from "./calls/tokens.js";
@@ -25,6 +26,9 @@ export interface NodeOptions extends Context {
 
 /** Loads the credentials, and connects to the first node that can be reached. */
 export async function connect(options: NodeOptions): Promise<Client> {
+  const keys = ["endpoints", "ca", "serverName", "certificate", "token", "tenant", "timeouts"];
+  checkKeys({ name: "the client's options", keys }, options);
+  checkKeys({ name: "the certificate", keys: ["cert", "key"] }, options.certificate);
   const { certificate, token, tenant = "", serverName = "localhost" } = options;
   if (certificate === undefined && token === undefined) {
     throw badContext("there is neither a client certificate nor a token");

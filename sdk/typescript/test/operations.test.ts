@@ -28,13 +28,6 @@ test("parts are read as they were sent, and messages and annotations name their 
   }
 });
 
-test("a message that was read can be sent again, as its text", async () => {
-  const chat = await asVisitor("v/echo");
-  await chat.send("Hi");
-  await chat.send((await chat.history())[0]!);
-  assert.deepEqual(texts(await chat.history()), ["Hi", "Hi"]);
-});
-
 test("a blank message is stored, with a warning", async () => {
   const chat = await asVisitor("v/2");
   const warned = once(process, "warning");

@@ -31,7 +31,7 @@ test("a node accepts the tokens of each kind of key, and of the development issu
   );
   for (const sign of [...signers, sdk.devTokenSigner({ tenant: "acme", path: cluster.context })]) {
     const token = sign({ role: "platform" });
-    const client = await sdk.connect({ ...(await sdk.readContext({ path: cluster.context, token })), ...issuer });
+    const client = await sdk.connect({ ...(await sdk.readContext({ path: cluster.context, token })), tenant: issuer.tenant });
     t.after(() => client.close());
     await client.chat.create({ profile: sdk.Profile.SUPPORT, participants: [sdk.visitor("v")], purposes: ["p"] });
   }

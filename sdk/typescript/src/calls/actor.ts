@@ -2,6 +2,7 @@
 import { base64Decode } from "@bufbuild/protobuf/wire";
 
 import { EunoeError } from "../error.js";
+import { checkCallOptions } from "./keys.js";
 import type { CallOptions } from "./settings.js";
 
 /** A token's issuer and subject. It is only compared, and never shown. */
@@ -24,6 +25,7 @@ export class Actor {
 
 /** Binds all calls with the returned options to one person. Without `actor`, an existing binding stays. */
 export function acting(options: CallOptions | undefined, actor = actorOf(options)): CallOptions {
+  checkCallOptions(options);
   const bound: Bound = { ...options, [ACTOR]: actor };
   return bound;
 }

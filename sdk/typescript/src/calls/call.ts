@@ -13,6 +13,7 @@ import {
   timedOut,
 } from "../error.js";
 import { type Actor, actorOf, type Person, personOf } from "./actor.js";
+import { checkCallOptions } from "./keys.js";
 import type { Link, Pool } from "./pool.js";
 import type { CallOptions } from "./settings.js";
 import { fromThrown } from "./status.js";
@@ -70,6 +71,7 @@ export class Call {
   #lastRejection: EunoeError | undefined;
 
   constructor(pool: Pool, options: CallOptions = {}, plan: Plan = {}) {
+    checkCallOptions(options);
     const { traceparent } = options;
     if (traceparent !== undefined && !/^00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$/.test(traceparent)) {
       throw badContext("traceparent is not a W3C trace context of version 00");

@@ -1,4 +1,5 @@
 import { badContext } from "../error.js";
+import { checkKeys } from "./keys.js";
 
 /** The client's timeouts, in milliseconds. */
 export interface Timeouts {
@@ -27,6 +28,7 @@ export const TIMER_MS_MAX = 2 ** 31 - 1;
 export function resolveTimeouts(given: Partial<Timeouts> = {}): Timeouts {
   const { connectMs = 5_000, attemptMs = 10_000, callMs = 30_000, silenceMs = 30_000 } = given;
   const timeouts = { connectMs, attemptMs, callMs, silenceMs };
+  checkKeys({ name: "the timeouts", keys: Object.keys(timeouts) }, given);
   for (const [name, ms] of Object.entries(timeouts)) checkTimeout(name, ms);
   return timeouts;
 }

@@ -1,6 +1,6 @@
 // One conversation for one author, with plain values instead of protobuf messages.
 import { acting, Actor, type Person, subOf } from "../calls/actor.js";
-import { checkAppendOptions, checkKeys } from "../calls/keys.js";
+import { checkKeys } from "../calls/keys.js";
 import { enumValue } from "../calls/labels.js";
 import { newRequestId } from "../calls/requests.js";
 import type { CallOptions } from "../calls/settings.js";
@@ -131,8 +131,7 @@ export class OpenConversation {
    * Appends a message. Concurrent calls are stored in their order: if one fails but can be repeated, those that
    * wait behind it fail with `EARLIER_REFUSED`.
    */
-  async send(message: string | Draft | PlainMessage, options?: CallOptions): Promise<PlainAck> {
-    checkAppendOptions(options);
+  async send(message: string | Draft, options?: CallOptions): Promise<PlainAck> {
     this.#typist.noteMessage();
     return this.#sender.send(draftOf(message), this.#bind(options));
   }
@@ -143,7 +142,6 @@ export class OpenConversation {
    * nothing and throws.
    */
   async streamAnswer(chunks: Chunks, settings: AnswerOptions = {}, options?: CallOptions): Promise<PlainAck> {
-    checkAppendOptions(options);
     return this.#sender.answer(this.#address(), chunks, settings, this.#bind(options));
   }
 
@@ -173,7 +171,6 @@ export class OpenConversation {
    * A closed conversation accepts it. It is stored in order with the calls of `send`.
    */
   async annotate(messageId: string, annotation: AnnotationDraft, options?: CallOptions): Promise<PlainAck> {
-    checkAppendOptions(options);
     if (this.id === "") throw malformed("the conversation has no message yet", "messageId");
     const ack = await this.#sender.annotate(messageId, annotation, this.#bind(options));
     this.#feed?.poll();

@@ -113,7 +113,7 @@ async function isStored(client: Client, settings: ConversationOptions, options: 
 }
 
 export function checkSettings(settings: ConversationOptions): void {
-  checkKeys({ name: "the conversation's options", keys: CONVERSATION_KEYS, isOfMessage: true }, settings);
+  checkKeys({ name: "the conversation's options", keys: CONVERSATION_KEYS }, settings);
   const { current, name, id, ref, notice, consent, author } = settings;
   const given = [name, id, ref, current ? "current" : undefined].filter((it) => it !== undefined);
   if (given.length !== 1 || !given[0]) {

@@ -34,7 +34,7 @@ export function editFields(
   content: string | Edit,
 ): Pick<pb.EditMessageRequest, "message" | "parts" | "expectedEdits" | "requestId"> {
   const edit = typeof content === "string" ? { text: content } : { ...content };
-  checkKeys({ name: "the edit", keys: ["text", "parts", "requestId", "expectedEdits"], isOfMessage: true }, edit);
+  checkKeys({ name: "the edit", keys: ["text", "parts", "requestId", "expectedEdits"] }, edit);
   const name = nameOf(message);
   const { requestId = "", expectedEdits = typeof message === "string" ? undefined : message.edits } = edit;
   return { message: name, parts: partsOf(edit), requestId, expectedEdits };

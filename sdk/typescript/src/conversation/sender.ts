@@ -14,7 +14,7 @@ import { attachment, text } from "../input.js";
 import { type Chunks, streamAnswer } from "../services/answer.js";
 import type { Chat } from "../services/chat.js";
 import { warn } from "../warn.js";
-import { type PlainAck, plainAck, type PlainMessage, type PlainPart } from "./plain.js";
+import { type PlainAck, plainAck, type PlainPart } from "./plain.js";
 
 const DRAFT_KEYS = ["text", "parts", "files", "private", "parentId", "requestId"];
 const PART_KEYS = { text: ["text"], data: ["contentType", "base64"], quote: ["messageId"] };
@@ -66,11 +66,9 @@ interface Outgoing extends Omit<Draft, "text" | "parts"> {
   check?: () => Promise<void>;
 }
 
-/** Copies the argument of `send`. Of a message that was read, the text is sent without the parts that repeat it. */
-export function draftOf(message: string | Draft | PlainMessage): Draft {
-  if (typeof message === "string") return { text: message };
-  const copy = { ...message };
-  return "seq" in copy ? { ...copy, parts: undefined } : copy;
+/** Copies the argument of `send`. */
+export function draftOf(message: string | Draft): Draft {
+  return typeof message === "string" ? { text: message } : { ...message };
 }
 
 export class Sender {
@@ -85,7 +83,7 @@ export class Sender {
   ) {}
 
   send(draft: Draft, options: CallOptions): Promise<PlainAck> {
-    checkKeys({ name: "the message", keys: DRAFT_KEYS, isOfMessage: true }, draft);
+    checkKeys({ name: "the message", keys: DRAFT_KEYS }, draft);
     const { files = [] } = draft;
     const parts = partsOf(draft);
     const isBlank = ({ content }: Part): boolean => content.case === "text" && content.value.trim() === "";
@@ -96,7 +94,7 @@ export class Sender {
   /** The finished answer takes its place in the order of the calls when the chunks end. */
   answer(address: Address, chunks: Chunks, settings: AnswerOptions, options: CallOptions): Promise<PlainAck> {
     const keys = ["requestId", "about", "private", "parentId"];
-    checkKeys({ name: "the answer's options", keys, isOfMessage: true }, settings);
+    checkKeys({ name: "the answer's options", keys }, settings);
     const { requestId, about, private: isPrivate, parentId } = settings;
     const input = { ...address, requestId, about, private: isPrivate, parentMessageId: parentId };
     return streamAnswer(this.pool, input, chunks, options, ({ parts, requestId: id }, check) =>
@@ -105,7 +103,7 @@ export class Sender {
   }
 
   annotate(parentId: string, draft: AnnotationDraft, options: CallOptions): Promise<PlainAck> {
-    checkKeys({ name: "the annotation", keys: ["name", "value", "private", "requestId"], isOfMessage: true }, draft);
+    checkKeys({ name: "the annotation", keys: ["name", "value", "private", "requestId"] }, draft);
     const { name, value, private: isPrivate, requestId } = draft;
     if (typeof value !== "string") throw malformed('an annotation needs a value; "" takes it back', "value");
     return this.#enqueue({ parts: [], annotation: { name, value }, parentId, private: isPrivate, requestId }, options);
@@ -160,7 +158,7 @@ function partOf(part: DraftPart | undefined): Part {
     throw malformed('a part must have the type "text", "data" or "quote"; send an attachment in files', "parts");
   }
   const keys = PART_KEYS[part.type];
-  checkKeys({ name: "the part", keys: ["type", ...keys], isOfMessage: true }, part);
+  checkKeys({ name: "the part", keys: ["type", ...keys] }, part);
   if (keys.some((key) => typeof Reflect.get(part, key) !== "string")) {
     throw malformed(`a ${part.type} part needs ${keys.join(" and ")} as text`, "parts");
   }

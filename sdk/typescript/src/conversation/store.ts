@@ -1,5 +1,6 @@
 // The state behind `useConversation`: the conversation of whoever is signed in, and their unsent messages.
 import { differ, type Person } from "../calls/actor.js";
+import { checkKeys } from "../calls/keys.js";
 import type { Pool } from "../calls/pool.js";
 import { newRequestId } from "../calls/requests.js";
 import type { TokenEvent } from "../calls/tokens.js";
@@ -14,7 +15,6 @@ import { warn } from "../warn.js";
 import type { OpenConversation } from "./conversation.js";
 import { Handlers, type LiveView } from "./events.js";
 import type { ConnectionState } from "./hub.js";
-import type { PlainMessage } from "./plain.js";
 import type { Edit, MessageOrId, PlainEditAck } from "./revise.js";
 import { type Draft, draftOf } from "./sender.js";
 
@@ -29,7 +29,7 @@ export interface LiveConversation extends LiveView {
   error: EunoeError | undefined;
   /** Oldest first. At most one has failed. */
   pending: readonly PendingMessage[];
-  send(this: void, message: string | Draft | PlainMessage): void;
+  send(this: void, message: string | Draft): void;
   /** Sends the failed message again. It is stored at most once. */
   retry: () => void;
   /** Removes the failed message. */
@@ -86,7 +86,8 @@ export class Store {
     redact: async (message) => this.#opened().redact(message),
     reopen: (argument?: Partial<Agreement> | null) => {
       if (this.#wasMounted && this.#subscribers.size === 0) return;
-      // A click's event has no consent.
+      // A click's event is no plain object, and has no consent.
+      if (argument?.constructor === Object) checkKeys({ name: "the agreement", keys: ["notice", "consent"] }, argument);
       if (argument?.consent) this.#agreement = { notice: argument.notice, consent: argument.consent };
       if (this.#visit) this.#enter(this.#visit.person, { retriesAll: true });
       else if (this.#status.error) this.#identify();

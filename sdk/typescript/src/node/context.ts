@@ -3,6 +3,7 @@ import { dirname, resolve } from "node:path";
 
 import { parse, TomlError } from "smol-toml";
 
+import { checkKeys } from "../calls/keys.js";
 import type { TokenSource } from "../calls/tokens.js";
 import { badContext } from "../error.js";
 import { warn } from "../warn.js";
@@ -45,6 +46,7 @@ export interface ContextOptions {
 
 /** Reads a context file, such as the one that `eunoe dev` writes. Its paths are relative to the file. */
 export async function readContext(options: ContextOptions = {}): Promise<Context> {
+  checkKeys({ name: "the context's options", keys: ["path", "role", "token"] }, options);
   const path = contextPath(options.path);
   const file = parseToml(await readText(path, "the context file"), path);
   for (const key of unknownKeys(file)) warn(`${path}: the unknown key ${JSON.stringify(key)} is ignored`);

@@ -1,5 +1,6 @@
 // Finds the certificates or the private key in a PEM file as people save it. Nothing here quotes the file.
 // The rules are those of crates/types/src/pem.rs, except that Node.js can use a TRUSTED CERTIFICATE.
+import { checkKeys } from "../calls/keys.js";
 import { badContext } from "../error.js";
 import type { Pem } from "./context.js";
 import { readText } from "./files.js";
@@ -47,6 +48,7 @@ export function nameOf(source: Pem, what: string): string {
 /** Returns all certificates of `source`, or its first key. `what` describes it in errors. */
 export async function readPem(source: Pem, wanted: Wanted, what: string): Promise<Contents> {
   const isText = typeof source === "string";
+  if (!isText) checkKeys({ name: what, keys: ["path"] }, source);
   const text = isText ? source.replace(/\r\n?/g, "\n") : await readText(source.path, what);
   const [name, isKey] = [nameOf(source, what), wanted === "private key"];
   const skipped: string[] = [];

@@ -3,6 +3,7 @@ import { createPrivateKey, type KeyObject, sign } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
+import { checkKeys } from "../calls/keys.js";
 import { badContext } from "../error.js";
 import { contextPath, type Pem, type Role } from "./context.js";
 import { codeOf } from "./files.js";
@@ -36,13 +37,17 @@ export interface TokenClaims {
 export type SignToken = (claims: TokenClaims) => string;
 
 /** Returns a function that signs tokens. The key's holder can act in any role for any tenant. */
-export function tokenSigner({ key: pem, keyId, issuer, audience, tenant }: SignerOptions): SignToken {
+export function tokenSigner(options: SignerOptions): SignToken {
+  checkKeys({ name: "the signer's options", keys: ["key", "keyId", "issuer", "audience", "tenant"] }, options);
+  const { key: pem, keyId, issuer, audience, tenant } = options;
   for (const [name, value] of Object.entries({ keyId, issuer, audience, tenant })) requireText(name, value);
   const key = loadKey(pem);
   const alg = algorithmOf(key);
   const digest = DIGESTS[alg];
   const header = encode({ alg, typ: "JWT", kid: keyId });
-  return ({ role, subject, agent, ttlSeconds = 600 }) => {
+  return (given) => {
+    checkKeys({ name: "the claims", keys: ["role", "subject", "agent", "ttlSeconds"] }, given);
+    const { role, subject, agent, ttlSeconds = 600 } = given;
     requireText("role", role);
     if (role === "subject" || role === "agent") requireText("subject", subject);
     if (!Number.isSafeInteger(ttlSeconds) || ttlSeconds < 1) {
@@ -57,7 +62,9 @@ export function tokenSigner({ key: pem, keyId, issuer, audience, tenant }: Signe
 }
 
 /** Signs as the issuer of a cluster of `eunoe dev`. `path` is its context file, as for `readContext`. */
-export function devTokenSigner({ tenant, path }: { tenant: string; path?: string | undefined }): SignToken {
+export function devTokenSigner(options: { tenant: string; path?: string | undefined }): SignToken {
+  checkKeys({ name: "the signer's options", keys: ["tenant", "path"] }, options);
+  const { tenant, path } = options;
   const key = { path: join(dirname(contextPath(path)), "oidc/issuer.pem") };
   return tokenSigner({ key, keyId: "dev-1", issuer: "https://issuer.eunoe.invalid", audience: "eunoe", tenant });
 }
@@ -68,6 +75,7 @@ function requireText(name: string, value: unknown): void {
 
 function loadKey(pem: Pem): KeyObject {
   const name = typeof pem === "object" ? `the issuer's key ${pem.path}` : "the issuer's key";
+  if (typeof pem === "object") checkKeys({ name: "the issuer's key", keys: ["path"] }, pem);
   try {
     return createPrivateKey(typeof pem === "object" ? readFileSync(pem.path) : pem);
   } catch (error) {

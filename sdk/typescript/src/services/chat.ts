@@ -1,7 +1,6 @@
 import type { MessageInitShape as Init } from "@bufbuild/protobuf";
 
 import { acting } from "../calls/actor.js";
-import { checkAppendOptions } from "../calls/keys.js";
 import type { Pool } from "../calls/pool.js";
 import { prepare } from "../calls/requests.js";
 import { bind, type Service } from "../calls/service.js";
@@ -77,7 +76,6 @@ export function bindChat(pool: Pool): Chat {
     return (await unary(pool, pb.ChatService.method.listMessages, request, options, plan)).response;
   };
   const append: Chat["append"] = async (init, options) => {
-    checkAppendOptions(options);
     const message = prepare(pb.MessageInputSchema, init, pool.tenant);
     const plan = { conversationId: message.conversationId, requestId: message.requestId };
     const { response } = await unary(pool, pb.ChatService.method.appendMessage, { message }, options, plan);
@@ -91,7 +89,6 @@ export function bindChat(pool: Pool): Chat {
       present((await rpcs.createConversation(request, options)).conversation),
     async streamAnswer(init, chunks, given) {
       const options = acting(given);
-      checkAppendOptions(options);
       return streamAnswer(pool, init, chunks, options, async (message, check) => {
         await check();
         return append(message, options);
@@ -99,13 +96,12 @@ export function bindChat(pool: Pool): Chat {
     },
     async appendMany(inits, given) {
       const options = acting(given);
-      checkAppendOptions(options);
       const messages = inits.map((init) => prepare(pb.MessageInputSchema, init, pool.tenant));
       return appendBatch(pool, messages, options);
     },
     messages: items(listMessages, (page) => page.messages),
     conversations: items(rpcs.listConversations, (page) => page.conversations),
-    tail: (request, options) => openTail(pool, request, acting(options)),
+    tail: async (request, options) => openTail(pool, request, acting(options)),
     upload: (header, content, options) => upload(pool, header, content, options),
     download: (request, options) => download(pool, request, options),
   };
