@@ -16,7 +16,7 @@ import { type ConversationEvents, Handlers, type LiveView, notify } from "./even
 import { Feed, type FeedEvent } from "./feed.js";
 import { fold } from "./fold.js";
 import { Follower, type FollowOptions } from "./follow.js";
-import type { ConnectionState, Hub } from "./hub.js";
+import { type ConnectionState, Hub } from "./hub.js";
 import { type ConversationOptions, createDeferred, type Deferral } from "./open.js";
 import {
   iso,
@@ -40,7 +40,7 @@ import {
 import { type Address, type AnnotationDraft, type AnswerOptions, type Draft, draftOf, Sender } from "./sender.js";
 import { Timeline } from "./timeline.js";
 import { Typist } from "./typist.js";
-import { findVisitor } from "./visitor.js";
+import { findVisitor, seenBy } from "./visitor.js";
 
 const EVENTS = ["message", "annotation", "change", "reset", "typing", "closed", "view", "connection", "error"];
 
@@ -115,7 +115,7 @@ export class OpenConversation {
       (await this.#read({ signal })).contentState === pb.ContentState.OK;
     this.#recheck = new Recheck(hub.pool, isReadable, () => void this.#startView());
     this.#person = author === undefined ? opener : undefined;
-    this.#target = { conversation: byId(""), purpose };
+    this.#target = { conversation: seenBy(author, byId("")), purpose };
     this.#author = author;
     this.#participants = [visitor(subOf(opener) ?? "")];
     if ("id" in found) this.#adopt(found);
@@ -265,7 +265,7 @@ export class OpenConversation {
   async closeConversation(options?: CallOptions): Promise<void> {
     await this.#sender.queue;
     if (this.id === "") return;
-    await this.#client.chat.closeConversation(this.#target, this.#bind(options));
+    await this.#client.chat.closeConversation({ ...this.#target, conversation: byId(this.id) }, this.#bind(options));
   }
 
   /**
@@ -297,7 +297,7 @@ export class OpenConversation {
 
   #adopt({ id, title, headSeq, participants }: pb.Conversation): void {
     Object.assign(this, { id, title, [OPENED_AT]: Number(headSeq) });
-    this.#target.conversation = byId(id);
+    this.#target.conversation = seenBy(this.#author, byId(id));
     this.#participants = participants;
   }
 
@@ -369,7 +369,8 @@ export class OpenConversation {
       this.#handlers.error.emit(cause);
     };
     const report = { connection, error };
-    const feed = new Feed(this.#hub, this.#client.chat, this.#target, this.#person, this.#plain, report);
+    const hub = this.#target.conversation.asVisitor === "" ? this.#hub : new Hub(this.#hub.pool, { isShared: false });
+    const feed = new Feed(hub, this.#client.chat, this.#target, this.#person, this.#plain, report);
     this.#feed = feed;
     if (!feed.isWaiting) connection("connecting");
     // The caller has yet to add its handler.

@@ -1,14 +1,15 @@
 // The one stream on which a client follows all its conversations. It outlasts every temporary failure.
-import type { MessageInitShape } from "@bufbuild/protobuf";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 
 import { acting, Actor, differ, type Person, personChanged } from "../calls/actor.js";
 import { type Attempt, Call } from "../calls/call.js";
 import type { Link, Pool } from "../calls/pool.js";
 import { conversationIdOf } from "../calls/requests.js";
 import { fromStatus, fromThrown } from "../calls/status.js";
+import { only } from "../calls/stream.js";
 import { isTemporary, pause } from "../calls/temporary.js";
 import type { TokenEvent } from "../calls/tokens.js";
-import { amend, type EunoeError, interrupted } from "../error.js";
+import { amend, type EunoeError, interrupted, present } from "../error.js";
 import * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
 import { chooseGuide, leaderServes } from "./leaders.js";
 import { Numbering } from "./numbering.js";
@@ -61,6 +62,7 @@ interface Entry {
 }
 
 type Request = MessageInitShape<typeof pb.TailConversationsRequestSchema>;
+type Responses = AsyncIterable<pb.TailConversationsResponse>;
 
 export class Hub {
   readonly #entries = new Map<Subscriber, Entry>();
@@ -76,34 +78,56 @@ export class Hub {
   #reviewAt = 0;
   /** Whose token has opened the current stream. */
   #person: Person | undefined;
+  /** Whom the last token has named. */
+  #signedIn: Person | undefined;
+  readonly #isShared: boolean;
 
-  constructor(readonly pool: Pool) {
-    pool.running.add(() => {
-      for (const { timer } of this.#entries.values()) clearTimeout(timer);
-      for (const subscriber of [...this.#entries.keys()]) subscriber.onConnection("stopped");
-      this.#entries.clear();
-    });
-    let previous: Person | undefined;
-    pool.tokens?.watchers.add((person) => {
-      if (differ(this.#person, person)) this.#restart?.abort();
-      if (person !== previous) this.#dismissAllBut(person);
-      previous = person;
-    });
-    pool.tokens?.observers.add((event) => {
-      if (event === "forgotten") this.#reconnect();
-      for (const subscriber of [...this.#entries.keys()]) subscriber.onToken?.(event);
-    });
+  /**
+   * A subscription cannot read as a visitor. A hub that is not shared uses `TailConversation` instead. It has one
+   * subscriber, and ends with that one's removal.
+   */
+  constructor(
+    readonly pool: Pool,
+    { isShared = true } = {},
+  ) {
+    this.#isShared = isShared;
+    pool.running.add(this.#onClose);
+    pool.tokens?.watchers.add(this.#onPerson);
+    pool.tokens?.observers.add(this.#onToken);
   }
+
+  readonly #onClose = (): void => {
+    for (const { timer } of this.#entries.values()) clearTimeout(timer);
+    for (const subscriber of [...this.#entries.keys()]) subscriber.onConnection("stopped");
+    this.#entries.clear();
+  };
+
+  readonly #onPerson = (person: Person): void => {
+    if (differ(this.#person, person)) this.#restart?.abort();
+    if (person !== this.#signedIn) this.#dismissAllBut(person);
+    this.#signedIn = person;
+  };
+
+  readonly #onToken = (event: TokenEvent): void => {
+    if (event === "forgotten") this.#reconnect();
+    for (const subscriber of [...this.#entries.keys()]) subscriber.onToken?.(event);
+  };
 
   /** Subscribes after a delay. A known subscriber continues from its position. */
   add(subscriber: Subscriber, delayMs = 0): void {
     if (this.pool.isClosed) return subscriber.onConnection("stopped");
     const entry = this.#entries.get(subscriber) ?? { subscriber, numbering: new Numbering(), position: "", failures: 0 };
     this.#entries.set(subscriber, entry);
+    if (!this.#isShared) this.#guide = conversationIdOf(subscriber.target);
     if (entry.id === undefined) this.#later(entry, delayMs);
   }
 
   remove(subscriber: Subscriber): void {
+    if (!this.#isShared) {
+      this.pool.running.delete(this.#onClose);
+      this.pool.tokens?.watchers.delete(this.#onPerson);
+      this.pool.tokens?.observers.delete(this.#onToken);
+    }
     const entry = this.#entries.get(subscriber);
     if (entry === undefined) return;
     this.#entries.delete(subscriber);
@@ -190,20 +214,19 @@ export class Hub {
     const { attemptMs, silenceMs } = this.pool.timeouts;
     try {
       const attempt = await call.start();
-      const { link, transport, headers, signal, person } = attempt;
+      const { link, person } = attempt;
       if (differ(person, this.pool.tokens?.person)) throw interrupted("another person has signed in");
       this.#person = person;
       const forgets = this.pool.tokens?.forgets;
       this.#dismissAllBut(person);
-      const requests = this.#requests(link.streamsRequests, signal);
-      const opening = transport.stream(pb.ChatService.method.tailConversations, signal, undefined, headers, requests);
-      const responses = (await call.wait(opening, attemptMs)).message[Symbol.asyncIterator]();
+      const opening = this.#isShared ? this.#openShared(attempt) : this.#openSingle(attempt);
+      const responses = (await call.wait(opening, attemptMs))[Symbol.asyncIterator]();
       for (;;) {
         const next = await call.wait(responses.next(), silenceMs, () => interrupted("the node stopped responding"));
         if (next.done) throw interrupted("the node ended the stream");
         call.progress();
         for (const event of next.value.events) if (forgets === this.pool.tokens?.forgets) this.#deliver(event, link);
-        if (performance.now() >= this.#reviewAt) void this.#review(attempt);
+        if (this.#isShared && performance.now() >= this.#reviewAt) void this.#review(attempt);
       }
     } finally {
       for (const entry of this.#subscribed.values()) entry.id = undefined;
@@ -212,6 +235,26 @@ export class Hub {
       this.#send = undefined;
       this.#person = undefined;
     }
+  }
+
+  async #openShared({ link, transport, headers, signal }: Attempt): Promise<Responses> {
+    const requests = this.#requests(link.streamsRequests, signal);
+    return (await transport.stream(pb.ChatService.method.tailConversations, signal, undefined, headers, requests)).message;
+  }
+
+  /** Opens the only subscriber's tail, and gives its events the form of a subscription's. */
+  async #openSingle({ transport, headers, signal }: Attempt): Promise<Responses> {
+    const [entry] = this.#wanted();
+    if (entry === undefined || signal.aborted) throw interrupted("the attempt has ended");
+    const { id, tail } = this.#subscription(entry);
+    const request = only({ ...present(tail), tenant: this.pool.tenant });
+    const { message } = await transport.stream(pb.ChatService.method.tailConversation, signal, undefined, headers, request);
+    async function* responses(): Responses {
+      for await (const value of message) {
+        yield create(pb.TailConversationsResponseSchema, { events: [{ id, outcome: { case: "tail", value } }] });
+      }
+    }
+    return responses();
   }
 
   /** Moves the stream if another node is a better place for it. Events keep arriving until that node has answered. */
@@ -250,14 +293,15 @@ export class Hub {
     }
   }
 
-  #subscription(entry: Entry): MessageInitShape<typeof pb.SubscriptionSchema> {
+  #subscription(entry: Entry): pb.Subscription {
     entry.id = ++this.#lastId;
     entry.isAnswered = false;
     this.#subscribed.set(entry.id, entry);
     const start = entry.position === "" ? undefined : ({ case: "position", value: entry.position } as const);
     const { target, wantsNotices } = entry.subscriber;
     entry.hasNotices = wantsNotices;
-    return { id: entry.id, tail: { ...target, start, drafts: wantsNotices, readMarkers: wantsNotices } };
+    const tail = { ...target, start, drafts: wantsNotices, readMarkers: wantsNotices };
+    return create(pb.SubscriptionSchema, { id: entry.id, tail });
   }
 
   #deliver({ id, outcome, leader }: pb.SubscriptionEvent, link: Link): void {
@@ -269,7 +313,7 @@ export class Hub {
     }
     if (outcome.case === "tail") {
       // Only on the first event does the lack of a hint mean that this node leads.
-      if (leader !== "" || !entry.isAnswered) {
+      if (this.#isShared && (leader !== "" || !entry.isAnswered)) {
         this.pool.learn(conversationIdOf(entry.subscriber.target), leader || link.address);
       }
       if (!entry.isAnswered && entry.position !== "") entry.subscriber.onResumed?.();

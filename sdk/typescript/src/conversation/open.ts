@@ -9,6 +9,7 @@ import * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
 import { byId, byRef } from "../input.js";
 import { type Consent, type ConsentFields, consentFields, recordChoices } from "./consent.js";
 import { entriesOf } from "./summaries.js";
+import { isVisitor, seenBy } from "./visitor.js";
 
 const NAMING_KEYS = ["current", "name", "id", "ref"];
 export const CONVERSATION_KEYS = ["purpose", ...NAMING_KEYS, "deferCreation", "title", "notice", "consent", "author"];
@@ -36,7 +37,10 @@ export interface ConversationOptions {
   notice?: string | undefined;
   /** Records a consent to the purposes about which the visitor has no decision. `client.consent` changes one. */
   consent?: Consent | undefined;
-  /** Who writes, such as `visitor("visitor/1")`. Default: the person whom the token names. */
+  /**
+   * Who writes, such as `visitor("visitor/1")`. Default: the person whom the token names. With a visitor, the object
+   * also reads as them, and so has nothing of private notes.
+   */
   author?: pb.Participant | undefined;
 }
 
@@ -57,7 +61,7 @@ export async function findOrCreate(
   const { purpose, current, name, id, ref, notice, author } = settings;
   if (id !== undefined || (ref !== undefined && !isVisitor(author))) {
     if (notice !== undefined) throw malformed("a notice needs a name, or a ref and a visitor as author", "notice");
-    const conversation = id === undefined ? byRef(ref ?? "") : byId(id);
+    const conversation = seenBy(author, id === undefined ? byRef(ref ?? "") : byId(id));
     return present((await client.chat.getConversation({ conversation, purpose }, options)).conversation);
   }
   const choices = settings.consent === undefined ? {} : { ...consentFields(settings.consent), ifUndecided: true };
@@ -126,16 +130,13 @@ export function checkSettings(settings: ConversationOptions): void {
     throw malformed(`cannot wait for the first message; ${advice}`, consent === undefined ? "notice" : "consent");
   }
   if (consent !== undefined && notice === undefined) throw malformed("a consent needs its notice", "notice");
-  if (typeof author === "string") {
-    throw malformed("must not be a string; use visitor(subject), agent(subject) or bot(subject)", "author");
+  // A visitor without a reference, or with a label as their kind, would read as the platform.
+  if (author !== undefined && !(author?.subject && typeof author.kind === "number")) {
+    throw malformed("must be visitor(subject), agent(subject) or bot(subject), with a reference", "author");
   }
   if ((current || name !== undefined) && author !== undefined && !isVisitor(author)) {
     throw malformed(`only a visitor has ${current ? "a current conversation" : "named conversations"}`, "author");
   }
-}
-
-function isVisitor(participant: pb.Participant | undefined): boolean {
-  return participant?.kind === pb.ParticipantKind.VISITOR;
 }
 
 function isUsable({ state, contentState }: pb.Conversation): boolean {
@@ -156,8 +157,13 @@ async function create(opening: Opening, requestId: string | undefined): Promise<
   const { conversation: stored } = await (notice === undefined
     ? client.chat.createConversation(conversation, options)
     : client.consents.startConversation({ conversation, notice, ...choices }, options));
-  if (author && isVisitor(author)) requireOwn(present(stored), author);
-  return present(stored);
+  const found = present(stored);
+  if (!author || !isVisitor(author)) return found;
+  requireOwn(found, author);
+  if (found.headSeq === 0n) return found;
+  // A creation that finds the conversation counts its private notes.
+  const request = { conversation: seenBy(author, byId(found.id)), purpose };
+  return present((await client.chat.getConversation(request, options)).conversation);
 }
 
 /** Returns the visitor's newest open conversation if they have one, and otherwise the id of their newest. */

@@ -12,9 +12,10 @@ import { amend, EunoeError, malformed } from "../error.js";
 import { type Part, type Participant, PartSchema } from "../generated/eunoe/chat/v1/chat_pb.js";
 import { attachment, text } from "../input.js";
 import { type Chunks, streamAnswer } from "../services/answer.js";
-import type { Chat } from "../services/chat.js";
+import { append, type Chat } from "../services/chat.js";
 import { warn } from "../warn.js";
 import { type PlainAck, plainAck, type PlainPart } from "./plain.js";
+import { isVisitor } from "./visitor.js";
 
 const DRAFT_KEYS = ["text", "parts", "files", "private", "parentId", "requestId"];
 const PART_KEYS = { text: ["text"], data: ["contentType", "base64"], quote: ["messageId"] };
@@ -137,7 +138,8 @@ export class Sender {
       }
       await outgoing.check?.();
       const message = { ...address, requestId, parts, annotation, private: outgoing.private, parentMessageId };
-      return plainAck(await withToken(pool, () => chat.append(message, options), options));
+      const asVisitor = isVisitor(address.author);
+      return plainAck(await withToken(pool, () => append(pool, message, options, { asVisitor }), options));
     } catch (thrown) {
       throw amend(fromThrown(thrown), { requestId });
     }

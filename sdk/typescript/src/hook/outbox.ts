@@ -8,6 +8,7 @@ import type { ConversationView } from "../conversation/events.js";
 import type { ConversationOptions } from "../conversation/open.js";
 import type { PlainMessage } from "../conversation/plain.js";
 import type { Draft } from "../conversation/sender.js";
+import { seenBy } from "../conversation/visitor.js";
 import type { EunoeError } from "../error.js";
 import { byId } from "../input.js";
 import { mayBe } from "./lookalike.js";
@@ -48,7 +49,7 @@ export function outboxOf(client: Client, person: Person | undefined, settings: C
   const { purpose, current, name, id, ref, author } = settings;
   const key = JSON.stringify([person, purpose, Boolean(current), name, id, ref, author?.subject, author?.kind]);
   const all = outboxes.get(client) ?? new Map<string, Outbox>();
-  const outbox = all.get(key) ?? new Outbox(client, purpose, acting(undefined, new Actor(person)));
+  const outbox = all.get(key) ?? new Outbox(client, settings, acting(undefined, new Actor(person)));
   outboxes.set(client, all.set(key, outbox));
   return outbox;
 }
@@ -65,7 +66,7 @@ export class Outbox {
 
   constructor(
     private readonly client: Client,
-    private readonly purpose: string,
+    private readonly settings: Pick<ConversationOptions, "purpose" | "author">,
     /** Binds calls to the outbox's person. */
     readonly options: CallOptions,
   ) {}
@@ -189,8 +190,9 @@ export class Outbox {
   /** Returns the sequence number of a stored message. It fails unless a node has answered. */
   async #lookUp({ message: { requestId } }: Entry, id: string): Promise<number | undefined> {
     const message = { case: "messageRef", value: requestId } as const;
+    const { purpose, author } = this.settings;
     try {
-      const found = await this.client.chat.getMessage({ conversation: byId(id), purpose: this.purpose, message }, this.options);
+      const found = await this.client.chat.getMessage({ conversation: seenBy(author, byId(id)), purpose, message }, this.options);
       return found.message && Number(found.message.seq);
     } catch (thrown) {
       const { code, reason, retryable } = fromThrown(thrown);

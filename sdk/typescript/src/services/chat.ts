@@ -68,6 +68,19 @@ export interface Chat extends Service<typeof pb.ChatService, (typeof REPLACED)[n
   readonly download: Items<Init<typeof pb.GetAttachmentRequestSchema>, Uint8Array<ArrayBuffer>>;
 }
 
+/** With `asVisitor`, the ack has the sequence number that the author's token would get. */
+export async function append(
+  pool: Pool,
+  init: Init<typeof pb.MessageInputSchema>,
+  options: CallOptions | undefined,
+  { asVisitor = false } = {},
+): Promise<pb.Ack> {
+  const message = prepare(pb.MessageInputSchema, init, pool.tenant);
+  const plan = { conversationId: message.conversationId, requestId: message.requestId };
+  const { response } = await unary(pool, pb.ChatService.method.appendMessage, { message, asVisitor }, options, plan);
+  return present(response.ack);
+}
+
 export function bindChat(pool: Pool): Chat {
   const rpcs = bind(pool, pb.ChatService, REPLACED);
   const listMessages: Chat["listMessages"] = async (request, options) => {
@@ -75,23 +88,17 @@ export function bindChat(pool: Pool): Chat {
     const plan = { conversationId: name?.case === "id" ? name.value : undefined };
     return (await unary(pool, pb.ChatService.method.listMessages, request, options, plan)).response;
   };
-  const append: Chat["append"] = async (init, options) => {
-    const message = prepare(pb.MessageInputSchema, init, pool.tenant);
-    const plan = { conversationId: message.conversationId, requestId: message.requestId };
-    const { response } = await unary(pool, pb.ChatService.method.appendMessage, { message }, options, plan);
-    return present(response.ack);
-  };
   return {
     ...rpcs,
     listMessages,
-    append,
+    append: (message, options) => append(pool, message, options),
     create: async (request, options) =>
       present((await rpcs.createConversation(request, options)).conversation),
     async streamAnswer(init, chunks, given) {
       const options = acting(given);
       return streamAnswer(pool, init, chunks, options, async (message, check) => {
         await check();
-        return append(message, options);
+        return append(pool, message, options);
       });
     },
     async appendMany(inits, given) {
