@@ -57,6 +57,13 @@ test("a draft grows, reaches a page that loads later, and becomes the message in
   assert.ok(drafts.every(({ number }, at) => at === 0 || number > drafts[at - 1]!.number));
 });
 
+test("an answer of white space stores nothing, and leaves its request id to the real one", async () => {
+  const { chat, bot } = await meet("v/blank");
+  await assert.rejects(bot.streamAnswer(["\n", " \n"], { requestId: "1" }), { reason: "EMPTY_ANSWER", outcome: "no_effect" });
+  await bot.streamAnswer(["\n", "Hello"], { requestId: "1" });
+  assert.deepEqual(texts(await chat.history()), ["\nHello"]);
+});
+
 test("a draft that hangs does not hold up the chunks, and has no second beside it", async () => {
   let arrive = () => {};
   const arrived = new Promise<void>((resolve) => (arrive = resolve));

@@ -51,7 +51,7 @@ export async function streamAnswer<Ack>(
   else drafter.start();
   try {
     const whole = await source.read((soFar) => drafter.show(soFar));
-    if (whole === "") throw emptyAnswer(message.requestId);
+    if (whole.trim() === "") throw emptyAnswer(message.requestId);
     return await store({ ...message, parts: [{ ...text(whole), about }] }, () => drafter.check());
   } catch (error) {
     await drafter.withdraw();
@@ -64,7 +64,7 @@ export async function streamAnswer<Ack>(
 }
 
 function emptyAnswer(requestId: string): EunoeError {
-  const description = "the chunks have no text, so nothing was stored";
+  const description = "the chunks have no text other than white space, so nothing was stored";
   return new EunoeError({ code: "INVALID_ARGUMENT", reason: "EMPTY_ANSWER", description, field: "chunks", requestId });
 }
 
