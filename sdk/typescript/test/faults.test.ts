@@ -71,6 +71,18 @@ test("a call whose error forbids a retry is sent once", async (t) => {
   assert.deepEqual([error.reason, error.retryable, calls], ["NO_QUORUM", false, 1]);
 });
 
+test("drafts stay with one node, also after DRAFT_RATE", async (t) => {
+  const calls = [0, 0, 0];
+  const node = (at: number) =>
+    serve(t, (router) =>
+      router.rpc(method.sendDraft, () => (++calls[at]! > 2 ? raise(refusal(Code.ResourceExhausted, "DRAFT_RATE")) : {})),
+    );
+  const { chat } = createClient(new Pool(await Promise.all([0, 1, 2].map(node)), "acme", resolveTimeouts(), undefined));
+  for (const number of [1n, 2n]) await chat.sendDraft({ message, number });
+  for (const number of [3n, 4n]) assert.equal((await failure(chat.sendDraft({ message, number }))).reason, "DRAFT_RATE");
+  assert.deepEqual(calls.toSorted(), [0, 0, 4]);
+});
+
 test("a batch resends only what is not stored, and remembers what may be", async (t) => {
   const sent: string[][] = [];
   const error = (code: Code, reason: string, outcome: string) =>

@@ -13,8 +13,9 @@ export interface Answer<Response> {
 }
 
 /**
- * Makes a unary call, and retries it on other nodes with the same request id. Only a call whose response has a
- * leader hint sets the plan's `conversationId`. Others follow a known hint, and do not change it.
+ * Makes a unary call, and retries it on other nodes with the same request id. With the plan's `conversationId`,
+ * later calls go to the leader that the response names, or else to the node that answered. Without it, a call follows a
+ * known hint, and does not change it.
  */
 export async function unary<I extends DescMessage, O extends DescMessage>(
   pool: Pool,

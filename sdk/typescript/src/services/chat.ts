@@ -12,6 +12,7 @@ import { type Items, items } from "../pages.js";
 import { type AnswerInput, type Chunks, streamAnswer } from "./answer.js";
 import { download, upload } from "./attachments.js";
 import { appendBatch } from "./batch.js";
+import { sendDraft } from "./drafter.js";
 import { openTail } from "./tail.js";
 
 const REPLACED = [
@@ -91,6 +92,7 @@ export function bindChat(pool: Pool): Chat {
   return {
     ...rpcs,
     listMessages,
+    sendDraft: (request, options) => sendDraft(pool, request, options),
     append: (message, options) => append(pool, message, options),
     create: async (request, options) =>
       present((await rpcs.createConversation(request, options)).conversation),

@@ -1,11 +1,19 @@
 // Sends the drafts of one answer, at a pace of its own.
+import type { MessageInitShape } from "@bufbuild/protobuf";
+
+import type { Plan } from "../calls/call.js";
 import type { Pool } from "../calls/pool.js";
 import type { CallOptions } from "../calls/settings.js";
 import { fromThrown } from "../calls/status.js";
 import { isTemporary } from "../calls/temporary.js";
 import { unary } from "../calls/unary.js";
 import { amend, type EunoeError } from "../error.js";
-import { ChatService, type MessageInput } from "../generated/eunoe/chat/v1/chat_pb.js";
+import {
+  ChatService,
+  type MessageInput,
+  type SendDraftRequestSchema,
+  type SendDraftResponse,
+} from "../generated/eunoe/chat/v1/chat_pb.js";
 import { sleep } from "../hook/retry.js";
 import { text as textPart } from "../input.js";
 
@@ -21,6 +29,19 @@ const ABOUT_UNKNOWN = "ABOUT_UNKNOWN";
 function draftable(text: string): string {
   const whole = text.slice(0, BYTES_MAX).replace(/[\ud800-\udbff]$/, "");
   return whole.slice(0, new TextEncoder().encodeInto(whole, new Uint8Array(BYTES_MAX)).read);
+}
+
+/** Each node counts the rate of drafts by itself, so those of a conversation stay with one node until it fails. */
+export async function sendDraft(
+  pool: Pool,
+  request: MessageInitShape<typeof SendDraftRequestSchema>,
+  options: CallOptions | undefined,
+  overrides: Plan = {},
+): Promise<SendDraftResponse> {
+  const { conversationId, requestId } = request.message ?? {};
+  const retries = ({ retryable, reason }: EunoeError): boolean => retryable && reason !== "DRAFT_RATE";
+  const plan = { conversationId, requestId, retries, ...overrides };
+  return (await unary(pool, ChatService.method.sendDraft, request, options, plan)).response;
 }
 
 export class Drafter {
@@ -141,7 +162,6 @@ export class Drafter {
     this.#number = Math.max(this.#number + 1, Date.now());
     const message = { ...this.message, parts: [{ ...textPart(text), about }] };
     const request = { message, number: BigInt(this.#number) };
-    const plan = { requestId: message.requestId, retries: () => false, attemptMs: ATTEMPT_MS };
-    await unary(this.pool, ChatService.method.sendDraft, request, { ...this.options, signal }, plan);
+    await sendDraft(this.pool, request, { ...this.options, signal }, { retries: () => false, attemptMs: ATTEMPT_MS });
   }
 }
