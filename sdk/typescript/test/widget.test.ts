@@ -1,5 +1,6 @@
 // Typing, read markers and creation at the first message, against a real node.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { test } from "node:test";
 
 import * as sdk from "../src/node.js";
@@ -40,6 +41,22 @@ test("typing is throttled, has no echo, and ends with the typist's message or th
   desk.typing(false);
   await ended;
   assert.deepEqual(page.get().typing, []);
+});
+
+test("a bot that types before its first message is shown, and a removed agent gets a warning and stays removed", async () => {
+  const chat = await asVisitor("v/waits");
+  const until = watch(chat);
+  await until(({ state }) => state === "open");
+  (await platform.conversation({ purpose, id: chat.id, author: sdk.bot("bot/1") })).typing();
+  assert.deepEqual((await until(({ typing }) => typing.length > 0)).typing, [{ subject: "bot/1", kind: "bot" }]);
+
+  const target = { conversation: sdk.byId(chat.id), purpose };
+  await platform.desk.removeParticipant({ ...target, subject: "agent/1" });
+  const warned = once(process, "warning");
+  (await platform.conversation({ purpose, id: chat.id, author: sdk.agent("agent/1") })).typing();
+  assert.match(String(await warned), /typing is not shown: .*must be a participant/);
+  const { conversation } = await platform.chat.getConversation(target);
+  assert.deepEqual(conversation?.participants.map(({ subject }) => subject), ["v/waits", "bot/1"]);
 });
 
 test("read markers come from the first read, from events, and from a read after a lost connection", async () => {

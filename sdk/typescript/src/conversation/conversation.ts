@@ -76,12 +76,9 @@ export class OpenConversation {
   /** The person who opened it, unless it has an `author`. */
   readonly #person: Person | undefined;
   readonly #settings: ConversationOptions;
-  /** The participants when the conversation was opened. */
+  /** The participants when the conversation was opened, and an author whom `typing` has added. */
   #participants: pb.Participant[];
-  readonly #typist = new Typist((active, signal) => {
-    const notice = { conversationId: this.id, participant: this.#self(), active };
-    return this.#client.chat.typing(notice, this.#bind({ signal }));
-  });
+  readonly #typist: Typist;
   readonly #erasureRequestId = newRequestId();
   /** A repeated `erase` must not choose another visitor. */
   #toErase: string | undefined;
@@ -111,6 +108,9 @@ export class OpenConversation {
     this.#client = client;
     this.#sender = new Sender(hub.pool, client.chat, (options) => this.#locate(options));
     this.#hub = hub;
+    const notice = (active: boolean, signal: AbortSignal): Promise<unknown> =>
+      client.chat.typing({ conversationId: this.id, participant: this.#self(), active }, this.#bind({ signal }));
+    this.#typist = new Typist(hub.pool, notice, (signal) => this.#join({ signal }));
     const isReadable = async (signal: AbortSignal): Promise<boolean> =>
       (await this.#read({ signal })).contentState === pb.ContentState.OK;
     this.#recheck = new Recheck(hub.pool, isReadable, () => void this.#startView());
@@ -161,7 +161,7 @@ export class OpenConversation {
     this.#feed?.poll();
   }
 
-  /** Tells the others that the author is typing, or has stopped. Call it at each keystroke. It never fails. */
+  /** Tells the others that the author is typing, or has stopped. Call it at each keystroke. A refusal is a warning. */
   typing(active = true): void {
     if (this.id !== "") this.#typist.note(active);
   }
@@ -321,6 +321,19 @@ export class OpenConversation {
       this.#feed.poll();
     }
     return this.#address();
+  }
+
+  /** Adds the author, as their first message would. That restores nobody who was removed. */
+  async #join(options: CallOptions): Promise<boolean> {
+    const participant = this.#author;
+    const isAuthor = ({ subject }: pb.Participant): boolean => subject === participant?.subject;
+    // One who took part at the opening has been removed or erased since.
+    if (participant === undefined || this.#participants.some(isAuthor)) return false;
+    const { state, formerParticipants } = await this.#read(options);
+    if (state !== pb.ConversationState.OPEN || formerParticipants.some(isAuthor)) return false;
+    await this.#client.desk.addParticipant({ ...this.#target, participant }, this.#bind(options));
+    this.#participants = [...this.#participants, participant];
+    return true;
   }
 
   /** Ends a conversation that was never created, because creating it would store an erased visitor again. */
