@@ -53,6 +53,19 @@ test("a visitor rates after closing, and a view reads past a page of annotations
   chat.stop();
 });
 
+test("a redaction takes the message's annotations out of a view", async () => {
+  const chat = await asVisitor("v/3");
+  const desk = await platform.conversation({ purpose, id: chat.id, author: sdk.bot("bot/1") });
+  const [{ id }, until] = [await chat.send("Geheim"), watch(chat)];
+  await desk.annotate(id, { name: "english", value: "secret" });
+  await until(({ messages }) => messages[0]?.annotations?.length === 1);
+  await desk.redact(id, "sensitive");
+  const { messages } = await until(({ messages: [first] }) => first?.state === "redacted" && first.annotations === undefined);
+  assert.deepEqual(messages, await chat.history());
+  assert.equal((await failure(desk.annotate(id, { name: "english", value: "secret" }))).reason, "MESSAGE_REDACTED");
+  chat.stop();
+});
+
 test("changes have annotations only on request", async () => {
   for (const [annotations, expected] of [[false, [1, 3]], [true, [1, 2, 3]]] as const) {
     const [chat, saved, seqs] = [await asVisitor(`v/${annotations}`), new Map<string, string>(), [] as number[]];
