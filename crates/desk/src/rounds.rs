@@ -117,8 +117,8 @@ impl Rounds {
         })
     }
 
-    /// The journal has no entry for a change of the tenant's settings, which can make any conversation readable again. All
-    /// of them are therefore named again.
+    /// The journal has no entry for a change of the tenant's settings, which can make any conversation readable again.
+    /// All of them are therefore named again.
     async fn read_journal_and_settings(
         &mut self,
         desk: &DeskService,

@@ -174,7 +174,7 @@ impl OriginalResult {
 
 /// An edit keeps no earlier content, so a retry cannot be told from another message.
 fn edited_since() -> ApiError {
-    let message = "a message with this request id is stored and was edited since; if this is another one, give it another id";
+    let message = "a message with this request id was stored and then edited; give a new message another id";
     ApiError {
         field: Some("request_id".into()),
         outcome: eunoe_types::Outcome::Unknown,

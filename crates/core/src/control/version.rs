@@ -19,8 +19,8 @@ pub fn realm_for_positions(view: &dyn StateView) -> Result<Option<Realm>, Fault>
         .map(|genesis| genesis.realm))
 }
 
-/// Returns whether a tenant has compared references in their canonical form since its creation. An older one may have two
-/// people whose references differ only in that form.
+/// Returns whether a tenant has compared references in their canonical form since its creation. An older one may have
+/// two people whose references differ only in that form.
 pub fn is_canonical_from_start(view: &dyn StateView, tenant: &Kid) -> Result<bool, Fault> {
     let since = decoded(view, &[table::CANONICAL_SINCE], index_of)?;
     let both = since.zip(key_state(view, tenant)?);

@@ -1,5 +1,5 @@
-//! Finds what a redaction takes with it: a message's annotations, or the values that an annotation has replaced. A redacted
-//! annotation has no name any more, so the one before it would count again.
+//! Finds what a redaction takes with it: a message's annotations, or the values that an annotation has replaced. A
+//! redacted annotation has no name any more, so the one before it would count again.
 
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{MessageSeq, Viewer};

@@ -62,8 +62,8 @@ fn withholds(error: &ApiError) -> bool {
 }
 
 impl ChatService {
-    /// Returns the changes of a conversation after a position, which is empty if there is no copy. Only then does `since`
-    /// leave out earlier messages.
+    /// Returns the changes of a conversation after a position, which is empty if there is no copy. Only then does
+    /// `since` leave out earlier messages.
     #[boxed]
     pub async fn changes(
         self: &Arc<Self>,

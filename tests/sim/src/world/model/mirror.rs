@@ -1,8 +1,8 @@
 //! A copy that is kept only from the feed of changes must equal a fresh read, whenever its keeper has caught up.
 //!
 //! Each tenant runs a sequence of the model of rights, with further messages, edits and redactions. One keeper makes
-//! the default call, and catches up after every step. The other starts with the history, is stopped at random, and sleeps
-//! while two weeks pass, all nodes restart and the data groups split.
+//! the default call, and catches up after every step. The other starts with the history, is stopped at random, and
+//! sleeps while two weeks pass, all nodes restart and the data groups split.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
