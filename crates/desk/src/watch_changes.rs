@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::{Caller, Reader};
+use eunoe_chat::call::cluster_tag::ClusterTag;
 use eunoe_chat::wire::timestamp;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::env;
@@ -19,7 +20,7 @@ use super::position::{self, Position, read_numbers, write_numbers};
 
 /// These differ from the formats of an inbox's position.
 const FORMAT: u8 = 3;
-const FORMAT_WITH_START: u8 = 5;
+const FORMAT_WITH_PURPOSE: u8 = 5;
 /// How far the clock that dates a message may be behind this node's.
 const SKEW_MS: u64 = 60_000;
 
@@ -57,6 +58,8 @@ struct TenantRules {
 struct Saved {
     /// `None` in a position of an inbox.
     issuer: Option<(Kid, TenantRules)>,
+    /// `None` in a position from before cluster version 19.
+    purpose: Option<Vec<u8>>,
     start: Option<Start>,
     position: Position,
     /// How far the listing of all conversations has come in each data group. Empty if there is none.
@@ -66,9 +69,10 @@ struct Saved {
 impl Saved {
     fn read(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         let format = d.u8()?;
-        if ![FORMAT, FORMAT_WITH_START].contains(&format) {
+        if ![FORMAT, FORMAT_WITH_PURPOSE].contains(&format) {
             return Ok(Self {
                 issuer: None,
+                purpose: None,
                 start: None,
                 position: Position::read_after(format, d)?,
                 relisted: Vec::new(),
@@ -79,8 +83,9 @@ impl Saved {
             version: d.varint()?,
             is_blocked: d.flag()?,
         };
+        let purpose = (format == FORMAT_WITH_PURPOSE).then(|| d.bytes()).transpose()?;
         let mut start = None;
-        if format == FORMAT_WITH_START {
+        if purpose.is_some() && d.flag()? {
             start = Some(Start {
                 since: TimeMs(d.varint()?),
                 after_reset: TimeMs(d.varint()?),
@@ -88,6 +93,7 @@ impl Saved {
         }
         Ok(Self {
             issuer: Some((tenant, rules)),
+            purpose: purpose.map(<[u8]>::to_vec),
             start,
             position: Position::read(d)?,
             relisted: read_numbers(d)?,
@@ -151,6 +157,13 @@ impl DeskService {
         let saved = saved
             .map(|token| position::decode_token(token, Saved::read))
             .transpose()?;
+        let saved_purpose = saved.as_ref().and_then(|it| it.purpose.as_deref());
+        if saved_purpose.is_some_and(|saved| saved != request.purpose.as_bytes()) {
+            return Err(ApiError::invalid(
+                "position",
+                "belongs to another purpose; each needs its own positions",
+            ));
+        }
         let permit = self.tails.acquire(tenant_id, &Reader::Tenant)?;
         let watch = Box::pin(self.start_watch(tenant_id, request, saved)).await?;
         let responses = stream::try_unfold((watch, permit), |(mut watch, permit)| async move {
@@ -342,10 +355,15 @@ impl Watch {
             ..self.feed.position.clone()
         };
         let relisted = self.relisting.as_ref().map_or(&[][..], |it| &it.position.changes);
+        // A node of 0.4.0 reads only the first format.
+        let has_purpose = position.cluster != ClusterTag::UNKNOWN || self.start.is_some();
         Ok(position::encode_token(|e| {
-            e.u8(self.start.map_or(FORMAT, |_| FORMAT_WITH_START));
+            e.u8(if has_purpose { FORMAT_WITH_PURPOSE } else { FORMAT });
             e.fixed(self.feed.tenant.as_bytes());
             e.varint(self.rules.version).u8(self.rules.is_blocked.into());
+            if has_purpose {
+                e.bytes(self.purpose.as_bytes()).u8(self.start.is_some().into());
+            }
             if let Some(start) = self.start {
                 e.varint(start.since.0).varint(start.after_reset.0);
             }

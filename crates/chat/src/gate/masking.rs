@@ -50,9 +50,7 @@ fn mask_content(content: &mut PartContent) -> u32 {
         }
         PartContent::Data { value, .. } => {
             let mut bytes = value.to_vec();
-            let is_json = kind.duties().mask == Duty::By(Mask::JsonStrings)
-                || (matches!(bytes.trim_ascii_start().first(), Some(b'{' | b'[' | b'"'))
-                    && serde_json::from_slice::<serde::de::IgnoredAny>(&bytes).is_ok());
+            let is_json = kind.duties().mask == Duty::By(Mask::JsonStrings) || is_json(&bytes);
             let count = match is_json {
                 true => json_numbers::mask(&mut bytes),
                 false => mask_if_text(&mut bytes),
@@ -64,13 +62,21 @@ fn mask_content(content: &mut PartContent) -> u32 {
     }
 }
 
+/// A number alone counts as text.
+fn is_json(bytes: &[u8]) -> bool {
+    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
+    matches!(bytes.trim_ascii_start().first(), Some(b'{' | b'[' | b'"'))
+        && serde_json::from_slice::<serde::de::IgnoredAny>(bytes).is_ok()
+}
+
+/// A text may contain JSON, as JSON Lines do, whose escapes would hide a number.
 fn mask_if_text(bytes: &mut Vec<u8>) -> u32 {
     let Ok(mut text) = str::from_utf8(bytes).map(str::to_owned) else {
         return 0;
     };
     let count = mask(&mut text);
     *bytes = text.into_bytes();
-    count
+    count + json_numbers::mask(bytes)
 }
 
 /// Whether one part is the masked form of the other. A retry may be masked differently from its first attempt,
@@ -109,6 +115,10 @@ mod tests {
                 r#"{"n":4111111111111111,"s":"************1111"}"#,
             ),
             ("[card] 4111111111111111", "[card] ************1111"),
+            (
+                r#"{} {"s":"a\n4111111111111111"}"#,
+                r#"{} {"s":"a\n************1111"}"#,
+            ),
         ] {
             let data = |text: &str| PartContent::Data {
                 content_type: "application/octet-stream".into(),

@@ -4,9 +4,10 @@
 use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{MessageAt, ParticipantKind, Viewer};
-use eunoe_types::{Seq, TenantId};
+use eunoe_types::{ErrorCode, Seq, TenantId};
 
 use super::{Ack, ChatService, ConversationName, MessageInput, MessageName, MessageRef, Reader};
+use crate::storage::cache::conversation_not_found;
 use crate::storage::rejection::no_such_message;
 
 impl ChatService {
@@ -19,6 +20,15 @@ impl ChatService {
                 "must be a visitor with `as_visitor`",
             ));
         }
+        let keys = self.context.known_tenant(tenant).await?;
+        let author = self
+            .gate
+            .participant(&keys, &message.author.subject, &message.conversation)
+            .await?;
+        if author.is_some_and(|author| author.is_removed) {
+            return Err(conversation_not_found("conversation_id"));
+        }
+        drop(keys);
         let ack = self.append(tenant, message).await?;
         self.without_notes(ack, Viewer::SUBJECT)
             .await
@@ -42,7 +52,9 @@ impl ChatService {
             return Ok((message, None));
         }
         let id = self.accessible(tenant, reader, name, purpose).await?.id;
-        let viewer = Viewer::SUBJECT;
+        let keys = self.context.known_tenant(tenant).await?;
+        let viewer = self.gate.viewer(&keys, reader, &id).await?;
+        let viewer = viewer.ok_or_else(|| conversation_not_found("conversation"))?;
         let page = self
             .context
             .groups
@@ -50,6 +62,10 @@ impl ChatService {
             .ask(MessageAt { id, viewer, message })
             .await?;
         let (seq, row) = page.messages.first().ok_or_else(no_such_message)?;
+        if viewer.member != Some(row.participant) {
+            let message = "a call for a visitor changes only their own messages";
+            return Err(ApiError::new(ErrorCode::PermissionDenied, "SUBJECT", message));
+        }
         Ok((MessageRef::Id(row.id), Some(*seq)))
     }
 }

@@ -57,9 +57,10 @@ async fn both_exports_and_the_import_carry_parents_and_annotations() {
     let page = fs::read_to_string(cluster.dir().join("source-copy/index.html")).unwrap();
     assert!(page.contains("(taken back)") && page.contains("&lt;b&gt;") && page.contains("Replies to <a"));
 
+    // The redaction has taken the only annotation whose parent the file lacks.
     assert_eq!(
         source.run("export -o all.jsonl").await["left_out"]["annotations"],
-        1
+        0
     );
     let target = &Tenant::new(&cluster, "target");
     for _ in 0..2 {

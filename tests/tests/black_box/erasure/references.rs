@@ -18,12 +18,12 @@ async fn a_reference_rule_makes_several_spellings_one_person() {
     let lines = lines.map(|(index, visitor)| line(&format!("s-{index}"), visitor, "carl"));
     shell.write("chats", lines.collect::<String>());
     for (rule, expected) in [
-        ("exact", [true, false, false, false, false]),
+        ("default", [true, true, false, true, true]),
         ("canonical", [true, true, false, true, true]),
         ("case-folded", [true; 5]),
     ] {
         let tenant = format!("--tenant {rule}");
-        if rule != "exact" {
+        if rule != "default" {
             shell.run(&format!("policy references {rule} {tenant}")).await;
         }
         assert_eq!(

@@ -51,16 +51,19 @@ fn a_platform_gets_a_visitors_view_with_the_visitors_numbers() {
             .unwrap_err();
         assert_eq!(closed.field.as_deref(), Some("conversation.as_visitor"));
 
-        let request = eunoe_client::types::RedactMessageRequest {
+        shop.append("anna", "support", "mine").await;
+        let request = |seq| eunoe_client::types::RedactMessageRequest {
             conversation: Some(seen_by("anna")),
-            message: Some(eunoe_client::types::redact_message_request::Message::Seq(2)),
+            message: Some(eunoe_client::types::redact_message_request::Message::Seq(seq)),
             reason: RedactionReason::Sensitive.into(),
             purpose: "support".to_owned(),
             ..Default::default()
         };
-        assert_eq!(platform.redact_message(request).await.unwrap().seq, 2);
+        let agents = platform.redact_message(request(2)).await;
+        assert_eq!(agents.map(drop).unwrap_err().reason, "SUBJECT");
+        assert_eq!(platform.redact_message(request(3)).await.unwrap().seq, 3);
         let stored = shop.lines("read --ref anna").await;
-        assert_eq!([&stored[1]["state"], &stored[2]["state"]], ["OK", "REDACTED"]);
+        assert_eq!([&stored[2]["state"], &stored[3]["state"]], ["OK", "REDACTED"]);
     });
 }
 

@@ -95,11 +95,39 @@ fn a_reader_that_starts_now_or_from_a_number_gets_no_handled_message_as_new() {
         assert_eq!(client.list_changes(request.clone()).await.unwrap().position, "");
 
         shop.append("anna", "support", "new").await;
-        let page = client.list_changes(request).await.unwrap();
+        let page = client.list_changes(request.clone()).await.unwrap();
         assert_eq!(Vec::from_iter(page.changes.iter().map(|it| it.seq)), [2]);
         assert_eq!(
             changes(&client, &id, &mut "1".to_owned()).await,
             [("REMOVED", 0), ("RESTORED", 1), ("MESSAGE", 2)]
+        );
+
+        // The reader may have the older message from elsewhere.
+        for (call, removed) in [
+            ("redact --ref anna --seq 1 --reason sensitive", 1),
+            ("subject erase anna", 0),
+        ] {
+            shop.run(call).await;
+            let first = client
+                .list_changes(request.clone())
+                .await
+                .unwrap()
+                .changes
+                .remove(0);
+            assert!(
+                (first.kind(), first.seq) == (ChangeKind::Removed, removed),
+                "{call}"
+            );
+        }
+
+        let mut other = client.watch_changes(WatchChangesRequest {
+            purpose: "marketing".to_owned(),
+            position: first.position,
+            ..Default::default()
+        });
+        assert_eq!(
+            other.next().await.map(drop).unwrap_err().field.as_deref(),
+            Some("position")
         );
     });
 }

@@ -63,7 +63,7 @@ fn withholds(error: &ApiError) -> bool {
 
 impl ChatService {
     /// Returns the changes of a conversation after a position, which is empty if there is no copy. Only then does
-    /// `since` leave out earlier messages.
+    /// `since` count: the caller may have the earlier messages, so it learns only of their changes.
     #[boxed]
     pub async fn changes(
         self: &Arc<Self>,
@@ -86,17 +86,23 @@ impl ChatService {
             Err(_) if position.is_empty() => None,
             Err(_) => Some(CopyPosition::decode(position)?),
         };
+        let since = since.filter(|_| old.is_none());
+        let unreadable = || {
+            let mut changes = self.unreadable(id, old)?;
+            changes.changes.extend(since.map(|_| Change::RemovedAll));
+            Ok(changes)
+        };
         let read = match self
             .readable(tenant, &Reader::Tenant, &ConversationName::Id(id), purpose)
             .await
         {
             Ok(read) if self.context.groups.is_in_use(id.kid())? => read,
-            Ok(_) => return self.unreadable(id, old),
-            Err(error) if withholds(&error) => return self.unreadable(id, old),
+            Ok(_) => return unreadable(),
+            Err(error) if withholds(&error) => return unreadable(),
             Err(error) if error.code == ErrorCode::NotFound => {
                 return Ok(Changes {
-                    changes: removal(old),
-                    ..Changes::default()
+                    position: None,
+                    ..unreadable()?
                 });
             }
             Err(error) => return Err(error),
@@ -104,7 +110,7 @@ impl ChatService {
         // Nothing would report the release of a legal hold that admits an unlisted purpose.
         read.conversation().purpose(purpose)?;
         match Box::pin(self.readable_changes(tenant, caller, read, old, since)).await {
-            Err(error) if withholds(&error) => self.unreadable(id, old),
+            Err(error) if withholds(&error) => unreadable(),
             changes => changes,
         }
     }
@@ -126,8 +132,8 @@ impl ChatService {
         })
     }
 
-    /// Returns the message before the first one from a time, if there is such a first one.
-    async fn last_before(&self, read: &PermittedRead, time: TimeMs) -> ApiResult<Option<Seq>> {
+    /// Returns the last message before a time.
+    async fn last_before(&self, read: &PermittedRead, time: TimeMs) -> ApiResult<Seq> {
         let id = read.conversation().id;
         let query = MessagesFrom {
             id,
@@ -136,8 +142,12 @@ impl ChatService {
             backward: false,
             limit: ReadLimit { rows: 1, ..PAGE },
         };
-        let page = self.context.groups.of(&id).ask(query).await?.page;
-        Ok(page.messages.first().map(|(seq, _)| Seq(seq.0 - 1)))
+        let found = self.context.groups.of(&id).ask(query).await?;
+        Ok(found
+            .page
+            .messages
+            .first()
+            .map_or(found.head, |(seq, _)| Seq(seq.0 - 1)))
     }
 
     /// Empties the copy of a conversation that is withheld, fenced or erased. Unless that is final, the position
@@ -168,15 +178,12 @@ impl ChatService {
         since: Option<TimeMs>,
     ) -> ApiResult<Changes> {
         let id = read.conversation().id;
-        let mut skipped = Seq(0);
-        if let (None, Some(since)) = (old, since) {
-            match self.last_before(&read, since).await? {
-                Some(last) => skipped = last,
-                None => return Ok(Changes::default()),
-            }
-        }
+        let skipped = match since {
+            Some(since) => Some(self.last_before(&read, since).await?),
+            None => None,
+        };
         // Whatever changes after this index is found by the next call.
-        let start = self.position(read.conversation(), skipped, 0)?;
+        let start = self.position(read.conversation(), Seq(0), 0)?;
         let (watched, _) = Watched::start(Arc::clone(self), read, Arc::default())?;
         watched
             .learn_all(|answer| drop(watched.keys.extend(answer)))
@@ -189,7 +196,7 @@ impl ChatService {
                 has_placeholders: watched.hides_any()?,
                 ..start
             },
-            seen: skipped,
+            seen: Seq(0),
             has_policy: self
                 .gate
                 .rules(watched.conversation().tenant())?
@@ -198,6 +205,16 @@ impl ChatService {
                 .is_some(),
             has_visitor: watched.conversation().served().is_some(),
         };
+        let as_first_stored = |seq| CopyPosition {
+            at: Position {
+                control_index: UNKNOWN_INDEX + 1,
+                seq,
+                ..start
+            },
+            seen: seq,
+            ..new
+        };
+        let old = old.or(skipped.map(as_first_stored));
         let mut changes = removal(old);
         let is_own = |at: Position| at.incarnation == start.incarnation && at.cluster.may_be(start.cluster);
         if let Some(old) = old.filter(|old| is_own(old.at)) {
@@ -214,6 +231,10 @@ impl ChatService {
             }
         }
         let has_more = Box::pin(self.advance(tenant, caller, &watched, &mut new, &mut changes)).await?;
+        if skipped == Some(new.seen) && changes.is_empty() && !has_more {
+            // Otherwise a change of the tenant's rules would leave the caller a position for every conversation.
+            return Ok(Changes::default());
+        }
         Ok(Changes {
             changes,
             position: Some(new.encode()),

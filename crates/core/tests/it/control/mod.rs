@@ -20,3 +20,4 @@ pub(crate) mod rights;
 mod time;
 mod transparency;
 mod vault_copies;
+mod version_19;

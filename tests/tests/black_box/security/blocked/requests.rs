@@ -162,11 +162,12 @@ impl Request<'_> {
             (_, _, "message_days" | "page_size") => Fill::Number(200),
             (_, _, "hold_seconds") => Fill::Number(3_600),
             (_, _, "informed") => Fill::Yes,
+            (_, _, "rule") => Fill::Number(eunoe_proto::policy::ReferenceRule::Canonical as u64),
             (
                 _,
                 _,
                 "add_labels" | "description" | "ground" | "kind" | "logic" | "method" | "outcome" | "profile"
-                | "reason" | "rule" | "text" | "value",
+                | "reason" | "text" | "value",
             ) => Fill::Any,
             (
                 _,
