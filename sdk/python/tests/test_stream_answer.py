@@ -140,6 +140,32 @@ def test_a_failed_source_is_withdrawn_and_a_second_try_has_higher_numbers(contex
     assert again.message_id == withdrawal.message_id and again.number > withdrawal.number
 
 
+@pytest.mark.parametrize("since", ["nothing", "edited", "redacted", "closed"])
+def test_a_repeated_answer_returns_the_ack_of_the_stored_one(context, client, chat, answer, since):
+    first = client.stream_answer(chat, BOT, ["First"], purpose="support", request_id="once")
+    if since == "edited":
+        client.edit(chat, 1, BOT, "Edited", purpose="support")
+    elif since == "redacted":
+        client.redact(chat, 1, "sensitive", purpose="support")
+    elif since == "closed":
+        client.close_conversation(chat, purpose="support")
+    before = stored(client, chat)
+    model, done = answer(context, chat, request_id="once")
+    model.write("Second")
+    if since == "closed":
+        wait_until(lambda: model.write(".") or done.done(), "a draft is refused")
+    model.write(None)
+    ack = done.result(TIMEOUT)
+    assert (ack.message_id, ack.seq, ack.replayed, stored(client, chat)) == (first.message_id, 1, True, before)
+
+
+@pytest.mark.parametrize(("author", "private"), [(eunoe.bot("bot/2"), False), (BOT, True)])
+def test_an_answer_is_no_repetition_of_another_authors_or_of_a_note(client, chat, author, private):
+    client.append(chat, author, "First", purpose="support", private=private, request_id="once")
+    with pytest.raises(errors.AlreadyExistsError, match="REQUEST_ID_REUSED"):
+        client.stream_answer(chat, BOT, ["Second"], purpose="support", request_id="once")
+
+
 def test_a_cancelled_answer_is_withdrawn(context, client, chat, tail):
     async def run():
         async with eunoe.AsyncClient(context) as own:

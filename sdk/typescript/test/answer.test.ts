@@ -64,6 +64,32 @@ test("an answer of white space stores nothing, and leaves its request id to the 
   assert.deepEqual(texts(await chat.history()), ["\nHello"]);
 });
 
+for (const since of ["nothing", "an edit", "a redaction", "the closing"]) {
+  test(`a repeated answer returns the ack of the stored one, after ${since}`, async () => {
+    const { chat, client, bot, source } = await meet(`v/repeats after ${since}`);
+    const { id } = await bot.streamAnswer(["First"], { requestId: "1" });
+    if (since === "an edit") await bot.edit(id, "Edited");
+    if (since === "a redaction") await bot.redact(id);
+    if (since === "the closing") await bot.closeConversation();
+    const before = await chat.history();
+    const repeating = bot.streamAnswer(source, { requestId: "1" });
+    source.write("Second");
+    if (since !== "the closing") source.end();
+    const ack = await repeating;
+    const third = await client.chat.streamAnswer({ conversationId: chat.id, purpose, author, requestId: "1" }, ["Third"]);
+    assert.deepEqual([ack.id, ack.seq, ack.replayed, third.messageId, await chat.history()], [id, 1, true, id, before]);
+  });
+}
+
+test("an answer is no repetition of another author's, or of a note", async () => {
+  const { chat, client, bot } = await meet("v/reused");
+  await client.chat.streamAnswer({ conversationId: chat.id, purpose, author: sdk.bot("bot/2"), requestId: "1" }, ["First"]);
+  await bot.send({ text: "First", private: true, requestId: "2" });
+  for (const requestId of ["1", "2"]) {
+    await assert.rejects(bot.streamAnswer(["Second"], { requestId }), { reason: "REQUEST_ID_REUSED", requestId });
+  }
+});
+
 test("a draft that hangs does not hold up the chunks, and has no second beside it", async () => {
   let arrive = () => {};
   const arrived = new Promise<void>((resolve) => (arrive = resolve));

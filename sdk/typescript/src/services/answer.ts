@@ -4,13 +4,24 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Pool } from "../calls/pool.js";
 import { prepare } from "../calls/requests.js";
 import type { CallOptions } from "../calls/settings.js";
+import { fromThrown } from "../calls/status.js";
+import { unary } from "../calls/unary.js";
 import { amend, cancelled, EunoeError, malformed } from "../error.js";
-import { type MessageInput, MessageInputSchema, ParticipantKind } from "../generated/eunoe/chat/v1/chat_pb.js";
+import {
+  ChatService,
+  ContentState,
+  type MessageInput,
+  MessageInputSchema,
+  type Part,
+  ParticipantKind,
+} from "../generated/eunoe/chat/v1/chat_pb.js";
 import { text } from "../input.js";
 import { Drafter } from "./drafter.js";
 
 /** No message has more bytes, so an endless source fails instead of filling the memory. */
 const LENGTH_MAX = 256 * 1024;
+/** The refusals that a repeated answer can meet although the first one is stored. */
+const MAY_BE_STORED = ["REQUEST_ID_REUSED", "EDITED_SINCE", "CONVERSATION_CLOSED"];
 
 /** The pieces of an answer's text, in order. */
 export type Chunks = AsyncIterable<string> | Iterable<string>;
@@ -55,11 +66,29 @@ export async function streamAnswer<Ack>(
     return await store({ ...message, parts: [{ ...text(whole), about }] }, () => drafter.check());
   } catch (error) {
     await drafter.withdraw();
-    throw error;
+    const isOwn = error instanceof EunoeError && error.requestId === message.requestId;
+    const parts = isOwn && MAY_BE_STORED.includes(error.reason) ? await storedParts(pool, message, options) : [];
+    if (parts.length === 0) throw error;
+    // A model words its answer anew each time. With the stored words, the node compares the author and the rest.
+    return await store({ ...message, parts }, () => Promise.resolve());
   } finally {
     drafter.stop();
     options.signal?.removeEventListener("abort", cancel);
     pool.running.delete(cancel);
+  }
+}
+
+/** Returns the content of the message that has this request id, if there is one and it is readable. */
+async function storedParts(pool: Pool, input: MessageInput, options: CallOptions): Promise<Part[]> {
+  const { conversationId, purpose, requestId } = input;
+  const request = { conversationId, purpose, message: { case: "messageRef", value: requestId } } as const;
+  try {
+    const { message } = (await unary(pool, ChatService.method.getMessage, request, options, { conversationId })).response;
+    return message?.state === ContentState.OK ? message.parts : [];
+  } catch (thrown) {
+    const error = fromThrown(thrown);
+    if (error.code === "NOT_FOUND") return [];
+    throw amend(error, { requestId });
   }
 }
 

@@ -6,9 +6,12 @@ from .. import _method, types
 from .._answer_text import AnswerText
 from .._arguments import invalid
 from .._asyncio_transport import Interruption, close_source
-from ..errors import EunoeError, InvalidArgumentError
+from ..errors import EunoeError, InvalidArgumentError, NotFoundError
 from ._base import Base
 from ._drafter import Drafter
+
+# The refusals that a repeated answer can meet although the first one is stored.
+_MAY_BE_STORED = ("REQUEST_ID_REUSED", "EDITED_SINCE", "CONVERSATION_CLOSED")
 
 
 async def stream_answer(client: Base, message: types.MessageInput, chunks: AsyncIterable[str]) -> types.Ack:
@@ -18,6 +21,35 @@ async def stream_answer(client: Base, message: types.MessageInput, chunks: Async
     if not isinstance(chunks, AsyncIterable):
         raise invalid("chunks", "expected an iterable of strings, which for asyncio must be asynchronous")
     message = _method.completed(message, client._calls.tenant)
+    try:
+        return await _stream(client, message, chunks)
+    except EunoeError as error:
+        if error.reason not in _MAY_BE_STORED or error.request_id != message.request_id:
+            raise
+        if not (parts := await _stored_parts(client, message)):
+            raise
+    # A model words its answer anew each time. With the stored words, the node compares the author and the rest.
+    del message.parts[:]
+    message.parts.extend(parts)
+    return (await client.services.chat.append_message(types.AppendMessageRequest(message=message))).ack
+
+
+async def _stored_parts(client: Base, message: types.MessageInput) -> list[types.Part]:
+    """Returns the content of the message that has this request id, if there is one and it is readable."""
+    request = types.GetMessageRequest(
+        conversation_id=message.conversation_id, message_ref=message.request_id, purpose=message.purpose
+    )
+    try:
+        stored = (await client.services.chat.get_message(request)).message
+    except NotFoundError:
+        return []
+    except EunoeError as error:
+        error.request_id = message.request_id
+        raise
+    return list(stored.parts) if stored.state == types.ContentState.CONTENT_STATE_OK else []
+
+
+async def _stream(client: Base, message: types.MessageInput, chunks: AsyncIterable[str]) -> types.Ack:
     interruption = Interruption()
     drafter = Drafter(client._calls, message, interruption.request)
     try:

@@ -95,7 +95,8 @@ class Chat(Base):
         """Shows a bot's text in drafts while `chunks` yields it, and then appends it as one message.
 
         Nothing is stored if `chunks` fails or has only white space, or if a node refuses a draft for good.
-        `chunks` is closed once it has been read.
+        `chunks` is closed once it has been read. If this bot has stored an answer with this `request_id`, the call
+        returns its ack, whatever the new text is.
         """
         part = types.Part(text="", about=_arguments.strings(about, "about"))
         message = content.message(
