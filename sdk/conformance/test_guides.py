@@ -1,10 +1,12 @@
 """Runs the pages that use only the command line and stock tools, the desk's copy, and the streamed answer."""
 
+import os
+import shutil
 import sqlite3
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, contextmanager
 from typing import Any
 
 import pytest
@@ -83,32 +85,75 @@ def test_the_full_text_index_forgets(cluster: Cluster) -> None:
     ]
 
 
+@contextmanager
+def running_bot(cluster: Cluster, model_url: str) -> Iterator[subprocess.Popen[bytes]]:
+    _, code = blocks("streaming.md", "python")
+    environment = {**os.environ, "MODEL_URL": model_url, "MODEL_KEY": "none", "MODEL": "test", "NO_PROXY": "*"}
+    with subprocess.Popen([sys.executable, "-c", code], cwd=cluster.root, env=environment) as bot:
+        try:
+            wait_until((cluster.root / "bot-positions/stream").exists, "the bot has started")
+            yield bot
+        finally:
+            bot.kill()
+
+
+def test_the_bot_answers_only_visitors_and_outlasts_a_closed_chat_and_a_repeated_question(cluster: Cluster) -> None:
+    requests: list[Any] = []
+    with eunoe.Client(eunoe.Context.load(cluster.context, tenant="acme")) as client:
+        anna, ben = (client.conversation(purpose="support", ref=it, author=eunoe.visitor(it)) for it in ("anna", "ben"))
+
+        def until_answered(question: str, answer: str) -> None:
+            anna.send(question)
+            wait_until(lambda: bot.poll() is not None or anna.history()[-1]["text"] == answer, "the bot has answered")
+            assert bot.poll() is None
+
+        positions, saved = cluster.root / "bot-positions", cluster.root / "saved"
+        with running_model([], requests) as url, running_bot(cluster, url):
+            pass
+        shutil.copytree(positions, saved)
+        ben.send("Bye")
+        ben.close_conversation()
+        client.append(anna.id, eunoe.agent("agent/1"), "secret", purpose="support", private=True)
+        client.append(anna.id, eunoe.agent("agent/1"), "Hello", purpose="support")
+        with running_model(["One"], requests) as url, running_bot(cluster, url) as bot:
+            wait_until(lambda: requests, "the model has the closed chat's question")
+            until_answered("Tea?", "One")
+        # As after a crash, the questions come again.
+        shutil.rmtree(positions)
+        saved.rename(positions)
+        with running_model(["Two"], requests) as url, running_bot(cluster, url) as bot:
+            until_answered("Milk?", "Two")
+        assert [it["text"] for it in anna.history()] == ["Hello", "Tea?", "One", "Milk?", "Two"]
+    assert {it["content"] for request in requests for it in request["messages"]} == {"Bye", "Tea?", "Milk?"}
+
+
 def test_a_reader_shows_a_models_answer_as_a_draft_and_then_as_a_message(cluster: Cluster) -> None:
-    reader_code, bot_code = blocks("streaming.md", "python")
+    reader_code, _ = blocks("streaming.md", "python")
     asked, drafted, answered = blocks("streaming.md", "text")[0].splitlines()
-    (cluster.root / "bot.py").write_text(bot_code)
     printed = cluster.root / "printed"
 
     def until_printed(line: str) -> None:
         wait_until(lambda: line in printed.read_text().splitlines(), f"the reader has printed {line}")
 
     def texts() -> Iterator[str]:
+        until_printed(asked)
         yield "Try our"
         until_printed(drafted)
         yield " Darjeeling."
 
+    with eunoe.Client(eunoe.Context.load(cluster.context, tenant="acme")) as client:
+        client.create_conversation(eunoe.visitor("visitor/ben"), purposes=["support"])
     requests: list[Any] = []
     command = [sys.executable, "-X", "utf8", "-c", reader_code]
     with (
         printed.open("w") as output,
-        subprocess.Popen(command, cwd=cluster.root, stdin=subprocess.PIPE, stdout=output) as reader,
         running_model(texts(), requests) as url,
+        running_bot(cluster, url),
+        subprocess.Popen(command, cwd=cluster.root, stdin=subprocess.PIPE, stdout=output) as reader,
         ExitStack() as cleanup,
     ):
         # Otherwise a failure would wait for the reader for ever.
         cleanup.callback(reader.kill)
-        until_printed(asked)
-        shell(cluster, f"MODEL_URL={url} MODEL_KEY=none MODEL=test {sys.executable} bot.py")
         until_printed(answered)
         reader.communicate(b"\n", TIMEOUT)
     assert reader.returncode == 0

@@ -8,7 +8,8 @@ const client = await connect({ ...(await readContext()), tenant: process.env.EUN
 const positions = filePositions(process.argv[2] ?? "bot-positions");
 
 for await (const { kind, conversationId, message } of client.changes({ purpose, positions })) {
-  if (kind !== "message" || message.author.kind !== "visitor" || !/opening hours/i.test(message.text)) continue;
+  if (kind !== "message" || message.author.kind !== "visitor" || message.private) continue;
+  if (!/opening hours/i.test(message.text)) continue;
   // After a crash the message comes again. The same request id then stores no second answer.
   const answer = { conversationId, purpose, requestId: `hours/${message.id}`, author: bot(BOT.subject) };
   for (;;) {
