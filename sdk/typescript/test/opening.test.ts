@@ -94,3 +94,12 @@ test("a new tenant has no summaries, and its first call may open the current cha
   const chat = await client.conversation({ purpose, current: true, author: sdk.visitor("v/1") });
   assert.equal((await chat.send("Hi")).seq, 1);
 });
+
+test("a visitor opens their conversation in any spelling of their reference", async () => {
+  for (const naming of [{ name: "help" }, { ref: "spellings" }]) {
+    const open = () => platform.conversation({ purpose, ...naming, author: sdk.visitor("v/rene\u0301 ") });
+    const chat = await open();
+    await chat.send("Hi");
+    assert.equal((await open()).id, chat.id);
+  }
+});

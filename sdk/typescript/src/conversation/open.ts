@@ -159,11 +159,30 @@ async function create(opening: Opening, requestId: string | undefined): Promise<
     : client.consents.startConversation({ conversation, notice, ...choices }, options));
   const found = present(stored);
   if (!author || !isVisitor(author)) return found;
-  requireOwn(found, author);
-  if (found.headSeq === 0n) return found;
-  // A creation that finds the conversation counts its private notes.
-  const request = { conversation: seenBy(author, byId(found.id)), purpose };
-  return present((await client.chat.getConversation(request, options)).conversation);
+  if (found.headSeq === 0n && found.participants.some(({ subject }) => subject === author.subject)) return found;
+  // A creation that finds the conversation counts its private notes. And only the node knows who is one person.
+  const own = await findAsVisitor(client, found.id, purpose, author.subject, options);
+  if (own) return own;
+  // A platform that uses one ref for two visitors would otherwise show each the other's messages.
+  const description = "the name or ref belongs to a conversation of another visitor, or of an erased one";
+  throw new EunoeError({ code: "ALREADY_EXISTS", reason: "NAME_TAKEN", description });
+}
+
+/** Returns nothing unless the person takes part as a visitor. */
+async function findAsVisitor(
+  client: Client,
+  id: string,
+  purpose: string,
+  asVisitor: string,
+  options: CallOptions | undefined,
+): Promise<pb.Conversation | undefined> {
+  try {
+    const request = { conversation: { ...byId(id), asVisitor }, purpose };
+    return present((await client.chat.getConversation(request, options)).conversation);
+  } catch (thrown) {
+    if (fromThrown(thrown).code !== "NOT_FOUND") throw thrown;
+    return undefined;
+  }
 }
 
 /** Returns the visitor's newest open conversation if they have one, and otherwise the id of their newest. */
@@ -212,11 +231,4 @@ async function requestIdFor(name: string, visitor: pb.Participant | undefined): 
 async function sha256(text: string): Promise<string> {
   const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(text)));
   return Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("");
-}
-
-/** A platform that uses one ref for two visitors would otherwise show each the other's messages. */
-function requireOwn({ participants }: pb.Conversation, visitor: pb.Participant): void {
-  if (participants.some(({ subject }) => subject === visitor.subject)) return;
-  const description = "the name or ref belongs to a conversation of another visitor, or of an erased one";
-  throw new EunoeError({ code: "ALREADY_EXISTS", reason: "NAME_TAKEN", description });
 }
