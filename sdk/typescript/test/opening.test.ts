@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 
+import { ReferenceRule } from "../src/generated/eunoe/policy/v1/processing_pb.js";
 import * as sdk from "../src/node.js";
 import { collect, failure } from "./cluster.js";
 import { clients, connect, connectPage, path, platform, purpose, stateOf, tokenOf } from "./shop.js";
@@ -102,4 +103,41 @@ test("a visitor opens their conversation in any spelling of their reference", as
     await chat.send("Hi");
     assert.equal((await open()).id, chat.id);
   }
+});
+
+const spellings = (stem: string) => [`${stem}e\u0301`, `${stem}\u00e9`, ` ${stem}\u00e9\u00a0`, `\u200e${stem}\u00e9\ufe0f\n`];
+const opened = async (client: sdk.Client, subject: string) =>
+  (await client.conversation({ purpose, name: "help", author: sdk.visitor(subject) })).id;
+
+/** Opens the name by the bytes of the reference, as 0.4.0 did. */
+async function created(client: sdk.Client, subject: string) {
+  const requestId = createHash("sha256").update(`4 help ${subject}`).digest("hex");
+  const creation = { requestId, profile: sdk.Profile.SUPPORT, participants: [sdk.visitor(subject)], purposes: [purpose] };
+  return (await client.chat.create(creation)).id;
+}
+
+test("all spellings of a reference open one conversation of a name, also in a new tenant", async () => {
+  const fresh = await sdk.connect({ ...(await sdk.readContext({ path })), tenant: "spellings" });
+  clients.push(fresh);
+  for (const client of [platform, fresh]) {
+    const ids = new Set<string>();
+    for (const subject of spellings("v/jos")) ids.add(await opened(client, subject));
+    assert.deepEqual([...ids], [await created(client, "v/jos\u00e9")]);
+  }
+});
+
+test("a token opens its name in its own spelling", async () => {
+  const subject = "v/noe\u0301";
+  const client = await connect({ role: "subject", subject });
+  assert.equal(await opened(client, subject), await created(client, subject));
+});
+
+test("a tenant that compares bytes keeps its names", async ({ mock }) => {
+  mock.method(platform.policies, "getProcessingPolicy", () => ({ referenceRule: ReferenceRule.EXACT }));
+  for (const subject of spellings("v/andr")) assert.equal(await created(platform, subject), await opened(platform, subject));
+});
+
+test("a person who was stored before the rule keeps their names", async ({ mock }) => {
+  mock.method(platform.subjects, "getSubject", ({ subject }: { subject: string }) => ({ generation: Buffer.from(subject) }));
+  for (const subject of spellings("v/zo")) assert.equal(await created(platform, subject), await opened(platform, subject));
 });

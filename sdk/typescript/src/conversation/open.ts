@@ -8,6 +8,7 @@ import { EunoeError, malformed, present } from "../error.js";
 import * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
 import { byId, byRef } from "../input.js";
 import { type Consent, type ConsentFields, consentFields, recordChoices } from "./consent.js";
+import { settled } from "./spelling.js";
 import { entriesOf } from "./summaries.js";
 import { isVisitor, seenBy } from "./visitor.js";
 
@@ -68,7 +69,7 @@ export async function findOrCreate(
   try {
     const opening = { client, settings, choices, options };
     if (current) return await findOrCreateCurrent(opening);
-    return await create(opening, name && (await requestIdFor(name, author)));
+    return await create(opening, name && (await requestIdFor(name, opening)));
   } catch (thrown) {
     const { code, field = "" } = fromThrown(thrown);
     if (author !== undefined || code !== "INVALID_ARGUMENT" || !/(participants|subject)$/.test(field)) throw thrown;
@@ -224,8 +225,9 @@ async function nameAfter(id: string, visitor: pb.Participant | undefined): Promi
   return visitor === undefined ? `current/${id}` : `current/${id}/${await sha256(visitor.subject)}`;
 }
 
-async function requestIdFor(name: string, visitor: pb.Participant | undefined): Promise<string> {
-  return visitor === undefined ? name : sha256(`${String([...name].length)} ${name} ${visitor.subject}`);
+async function requestIdFor(name: string, { client, settings: { author }, options }: Opening): Promise<string> {
+  if (author === undefined) return name;
+  return sha256(`${String([...name].length)} ${name} ${await settled(client, author.subject, options)}`);
 }
 
 async function sha256(text: string): Promise<string> {

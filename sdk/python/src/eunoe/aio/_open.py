@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Sequence
 
 from .. import _arguments, _person, content, plain, types
 from .._arguments import NEEDS_AUTHOR, NEEDS_SUBJECT, invalid
-from . import _start
+from . import _spelling, _start
 from ._base import as_one_person
 from ._conversation import Conversation, Parts
 
@@ -68,7 +68,8 @@ class Conversations(Parts):
             return Conversation(user, found, purpose, author)
         if name and author is not None:
             # A node keeps the request ids of each person's token apart, but not those of the role platform.
-            name = hashlib.sha256(f"{len(name)} {name} {author.subject}".encode()).hexdigest()
+            subject = await _spelling.settled(opener, author.subject)
+            name = hashlib.sha256(f"{len(name)} {name} {subject}".encode()).hexdigest()
         creation = types.CreateConversationRequest(
             external_ref=ref,
             title=title,
