@@ -108,3 +108,23 @@ def test_a_visitors_token_may_name_them_as_the_author(person, connect):
     seen = Recorder(page, "view")
     assert page.send("question")["seq"] == 1
     seen.until_view("open", ["question"])
+
+
+@pytest.mark.parametrize("subject", ["visitor/1", "visitor/1 "])
+def test_an_agent_reads_their_own_ticket_as_its_visitor(context, chat, desk, connect, subject):
+    desk.send("secret", private=True)
+    own = connect(context).conversation(id=chat, purpose="support", author=eunoe.agent(subject))
+    seen = Recorder(own, "view")
+    assert own.send("complaint")["seq"] == 1
+    assert numbered(own.history()) == [(1, "complaint")]
+    seen.until_view("open", ["complaint"])
+    other = connect(context).conversation(id=chat, purpose="support", author=eunoe.agent("Visitor/1"))
+    assert texts(other.history()) == ["secret", "complaint"]
+
+
+def test_a_search_as_the_visitor_has_no_note(client, chat, desk):
+    desk.send("kite secret", private=True)
+    desk.send("kite")
+    name = eunoe.types.ConversationName(id=chat, as_visitor=VISITOR.subject)
+    hits = client.search("kite", purpose="support", conversation=name)
+    assert [(it.message.seq, eunoe.text_of(it.message)) for it in hits] == [(1, "kite")]

@@ -8,7 +8,7 @@ import { type Change, changes, type ChangesOptions } from "./conversation/change
 import { type ConsentOptions, giveConsent } from "./conversation/consent.js";
 import { OpenConversation } from "./conversation/conversation.js";
 import { Hub } from "./conversation/hub.js";
-import { type ConversationOptions, type Deferral, findDeferral, findOrCreate } from "./conversation/open.js";
+import { type ConversationOptions, type Deferral, findDeferral, findOrCreate, findOwnTicket } from "./conversation/open.js";
 import { type PlainSummary, summaries, type SummaryOptions } from "./conversation/summaries.js";
 import { BreachService } from "./generated/eunoe/accountability/v1/breach_pb.js";
 import { DocumentService } from "./generated/eunoe/accountability/v1/document_pb.js";
@@ -23,6 +23,7 @@ import { CaseService } from "./generated/eunoe/rights/v1/case_pb.js";
 import { ConsentService } from "./generated/eunoe/rights/v1/consent_pb.js";
 import { HoldService } from "./generated/eunoe/rights/v1/hold_pb.js";
 import { MoveService } from "./generated/eunoe/rights/v1/move_pb.js";
+import { visitor } from "./input.js";
 import { bindChat, type Chat } from "./services/chat.js";
 import { bindDesk, type Desk } from "./services/desk.js";
 import { bindErasures, type Erasures } from "./services/erasure.js";
@@ -96,7 +97,9 @@ export function createClient(pool: Pool): Client {
       const open = async (): Promise<Conversation | Deferral> =>
         (await findDeferral(client, settings, options)) ?? findOrCreate(client, settings, options);
       const found = await withToken(pool, open, options);
-      return new OpenConversation(client, hub, found, settings, actorOf(options).person);
+      const own = "id" in found && (await withToken(pool, () => findOwnTicket(client, found, settings, options), options));
+      const author = own && settings.author ? visitor(settings.author.subject) : settings.author;
+      return new OpenConversation(client, hub, own || found, { ...settings, author }, actorOf(options).person);
     },
     async consent(settings, given) {
       const options = acting(given);

@@ -109,3 +109,18 @@ test("nobody but a participant can be the visitor", async () => {
     assert.equal((await failure(platform.conversation({ purpose, id, author }))).field, "author");
   }
 });
+
+test("an agent reads their own ticket as its visitor", async () => {
+  const { id } = (await meet("staff/1")).chat;
+  const token = await connect({ role: "agent", subject: "staff/1" });
+  const expected: string[] = [];
+  for (const [client, subject] of [[platform, "staff/1"], [platform, "staff/1 "], [token, "staff/1"]] as const) {
+    const own = await client.conversation({ purpose, id, author: sdk.agent(subject) });
+    assert.equal((await own.send("Hi")).seq, expected.push("Hi"));
+    assert.deepEqual(texts(await own.history()), expected);
+    assert.deepEqual(texts((await watch(own)(({ state }) => state === "open")).messages), expected);
+    own.stop();
+  }
+  const other = await platform.conversation({ purpose, id, author: sdk.agent("Staff/1") });
+  assert.deepEqual(texts(await other.history()), ["note", ...expected]);
+});

@@ -8,7 +8,7 @@ import { EunoeError, malformed, present } from "../error.js";
 import * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
 import { byId, byRef } from "../input.js";
 import { type Consent, type ConsentFields, consentFields, recordChoices } from "./consent.js";
-import { settled } from "./spelling.js";
+import { folded, settled } from "./spelling.js";
 import { entriesOf } from "./summaries.js";
 import { isVisitor, seenBy } from "./visitor.js";
 
@@ -75,6 +75,19 @@ export async function findOrCreate(
     if (author !== undefined || code !== "INVALID_ARGUMENT" || !/(participants|subject)$/.test(field)) throw thrown;
     throw malformed('a caller who is not the visitor must name them, such as visitor("visitor/1")', "author");
   }
+}
+
+/** Returns what an agent or a bot may see if they are one of the visitors, as on their own HR ticket. */
+export async function findOwnTicket(
+  client: Client,
+  { id, participants }: pb.Conversation,
+  { author, purpose }: ConversationOptions,
+  options: CallOptions,
+): Promise<pb.Conversation | undefined> {
+  if (author === undefined || isVisitor(author)) return undefined;
+  // Only the node knows who is one person. It is asked if a visitor's reference is similar or withheld.
+  const mayBe = participants.some((it) => isVisitor(it) && ["", folded(author.subject)].includes(folded(it.subject)));
+  return mayBe ? findAsVisitor(client, id, purpose, author.subject, options) : undefined;
 }
 
 /** A conversation that is left for the first message to create. */

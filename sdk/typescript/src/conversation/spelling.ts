@@ -7,8 +7,13 @@ import { ReferenceRule } from "../generated/eunoe/policy/v1/processing_pb.js";
 const INVISIBLE = /[\p{Cc}\p{Cf}\u115f\u1160\u3164\uffa0]|\u034f|[\ufe00-\ufe0f]/gu;
 
 /** Returns a reference as the rule `canonical` spells it. */
-export function canonical(subject: string): string {
+function canonical(subject: string): string {
   return subject.replace(INVISIBLE, "").trim().normalize("NFC");
+}
+
+/** Is the same for all spellings that any rule takes for one person. */
+export function folded(subject: string): string {
+  return canonical(subject).toLowerCase().normalize("NFC");
 }
 
 /** Returns the canonical form if the tenant takes it for the same person. Only another form needs a call. */

@@ -39,7 +39,11 @@ class Desk(Base):
         subject: str = "",
         page_size: int = 0,
     ) -> AsyncIterator[types.SearchHit]:
-        """Yields the messages that contain all words of `query`, newest first."""
+        """Yields the messages that contain all words of `query`, newest first.
+
+        `subject` only selects conversations, so a platform also gets their private notes. For a visitor's view, use
+        their token, or a `types.ConversationName` with `as_visitor`.
+        """
         name = None if conversation is None else _arguments.conversation_name(conversation)
         request = types.SearchMessagesRequest(
             query=query, purpose=purpose, conversation=name, subject=subject, page_size=page_size

@@ -5,9 +5,25 @@ from collections.abc import AsyncIterator, Sequence
 
 from .. import _arguments, _person, content, plain, types
 from .._arguments import NEEDS_AUTHOR, NEEDS_SUBJECT, invalid
+from ..errors import NotFoundError
 from . import _spelling, _start
 from ._base import as_one_person
 from ._conversation import Conversation, Parts
+
+
+async def _as_visitor(
+    client: Parts, found: types.Conversation, purpose: str, author: types.Participant
+) -> types.Conversation | None:
+    """Returns what an agent or a bot may see if they are one of the visitors, as on their own HR ticket."""
+    # Only the node knows who is one person. It is asked if a visitor's reference is similar or withheld.
+    visitors = {_spelling.folded(it.subject) for it in found.participants if it.kind == _start.VISITOR}
+    if not author.subject or visitors.isdisjoint(("", _spelling.folded(author.subject))):
+        return None
+    try:
+        name = types.ConversationName(id=found.id, as_visitor=author.subject)
+        return await client.get_conversation(name, purpose=purpose)
+    except NotFoundError:
+        return None
 
 
 class Conversations(Parts):
@@ -36,7 +52,7 @@ class Conversations(Parts):
         `consent` about which the visitor has never decided. Only the client's `consent` changes a decision.
 
         If `author` is a visitor, the object reads as that visitor with any credential: it has no private notes, and its
-        sequence numbers count none.
+        sequence numbers count none. So does one whose agent or bot is a visitor of this conversation.
 
         With `current` and `defer_creation`, a visitor without a conversation gets an empty one that has no `id`.
         Nothing is stored until its first `send`, so it takes no `notice` or `consent`.
@@ -65,6 +81,8 @@ class Conversations(Parts):
                 raise invalid("notice", "a notice needs a name, or a ref and a visitor as the author")
             existing = types.ConversationName(id=id, as_visitor=visitor) if id else content.by_ref(ref)
             found = await opener.get_conversation(existing, purpose=purpose)
+            if author is not None and not visitor and (own := await _as_visitor(opener, found, purpose, author)):
+                return Conversation(user, own, purpose, content.visitor(author.subject))
             return Conversation(user, found, purpose, author)
         if name and author is not None:
             # A node keeps the request ids of each person's token apart, but not those of the role platform.

@@ -17,6 +17,11 @@ def canonical(subject: str) -> str:
     return unicodedata.normalize("NFC", visible.strip())
 
 
+def folded(subject: str) -> str:
+    """Is the same for all spellings that any rule takes for one person."""
+    return unicodedata.normalize("NFC", canonical(subject).lower())
+
+
 async def settled(client: Base, subject: str) -> str:
     """Returns the canonical form if the tenant takes it for the same person. Only another form needs a call."""
     if (form := canonical(subject)) == subject:

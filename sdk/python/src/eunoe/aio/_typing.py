@@ -2,7 +2,6 @@
 
 import math
 import time
-import unicodedata
 
 from .. import _person, types
 from .._arguments import NEEDS_AUTHOR, invalid
@@ -11,17 +10,13 @@ from .._retry import Attempts
 from .._target import Target
 from ..errors import EunoeError, InvalidArgumentError
 from ._base import Base
+from ._spelling import folded
 
 _TYPING = Method("/eunoe.chat.v1.ChatService/Typing", types.TypingResponse)
 # Half of the time for which a view shows a notice.
 _INTERVAL_SECONDS = 3.0
 # A notice that takes longer is out of date, and its caller is handling a keystroke.
 _CALL_SECONDS = 1.0
-
-
-def _letters(subject: str) -> str:
-    """Is the same for all spellings that a tenant's rule may take for one person."""
-    return "".join(filter(str.isalnum, unicodedata.normalize("NFKD", subject).casefold()))
 
 
 class TypingSender:
@@ -68,7 +63,7 @@ class TypingSender:
         name, purpose = self._target.name, self._target.purpose
         request = types.GetConversationRequest(conversation=name, purpose=purpose)
         found = (await self._services.chat.get_conversation(request)).conversation
-        was_removed = any(_letters(it.subject) == _letters(author.subject) for it in found.former_participants)
+        was_removed = any(folded(it.subject) == folded(author.subject) for it in found.former_participants)
         if was_removed or found.state != types.ConversationState.CONVERSATION_STATE_OPEN:
             return False
         addition = types.AddParticipantRequest(conversation=name, purpose=purpose, participant=author)
