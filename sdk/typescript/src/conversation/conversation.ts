@@ -154,7 +154,7 @@ export class OpenConversation {
     return plainEditAck(await this.#client.chat.editMessage(request, this.#bind(options)));
   }
 
-  /** Deletes the content of a message, which keeps its place. A person's token deletes only their own. */
+  /** Deletes the content of a message, which keeps its place. A token and a visitor's object delete only their own. */
   async redact(message: MessageOrId, reason: RedactionLabel = "withdrawn", options?: CallOptions): Promise<void> {
     const fields = { message: nameOf(message), reason: enumValue(pb.RedactionReasonSchema, reason, "reason") };
     await this.#client.chat.redactMessage({ ...this.#target, ...fields }, this.#bind(options));

@@ -195,8 +195,8 @@ class Conversation:
     async def redact(self, message: str | plain.Message, reason: types.RedactionReason | str = "withdrawn") -> None:
         """Permanently removes the content of a message.
 
-        A person's token needs `own_changes` in the policy, and reaches only their own. A platform reaches any message
-        that this object reads.
+        A person's token needs `own_changes` in the policy, and reaches only their own. So does a platform's object
+        whose author is a visitor. Any other object of a platform reaches every message.
         """
         message_id = _message_id(message)
         await self._client.redact(self._target.name, message_id=message_id, reason=reason, purpose=self._purpose)
