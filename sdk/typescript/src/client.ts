@@ -8,7 +8,13 @@ import { type Change, changes, type ChangesOptions } from "./conversation/change
 import { type ConsentOptions, giveConsent } from "./conversation/consent.js";
 import { OpenConversation } from "./conversation/conversation.js";
 import { Hub } from "./conversation/hub.js";
-import { type ConversationOptions, type Deferral, findDeferral, findOrCreate, findOwnTicket } from "./conversation/open.js";
+import {
+  type ConversationOptions,
+  type Deferral,
+  findDeferral,
+  findOrCreate,
+  findOwnTicket,
+} from "./conversation/open.js";
 import { type PlainSummary, summaries, type SummaryOptions } from "./conversation/summaries.js";
 import { BreachService } from "./generated/eunoe/accountability/v1/breach_pb.js";
 import { DocumentService } from "./generated/eunoe/accountability/v1/document_pb.js";
@@ -97,7 +103,8 @@ export function createClient(pool: Pool): Client {
       const open = async (): Promise<Conversation | Deferral> =>
         (await findDeferral(client, settings, options)) ?? findOrCreate(client, settings, options);
       const found = await withToken(pool, open, options);
-      const own = "id" in found && (await withToken(pool, () => findOwnTicket(client, found, settings, options), options));
+      const own =
+        "id" in found && (await withToken(pool, () => findOwnTicket(client, found, settings, options), options));
       const author = own && settings.author ? visitor(settings.author.subject) : settings.author;
       return new OpenConversation(client, hub, own || found, { ...settings, author }, actorOf(options).person);
     },

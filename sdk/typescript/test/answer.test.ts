@@ -76,14 +76,16 @@ for (const since of ["nothing", "an edit", "a redaction", "the closing"]) {
     source.write("Second");
     if (since !== "the closing") source.end();
     const ack = await repeating;
-    const third = await client.chat.streamAnswer({ conversationId: chat.id, purpose, author, requestId: "1" }, ["Third"]);
+    const input = { conversationId: chat.id, purpose, author, requestId: "1" };
+    const third = await client.chat.streamAnswer(input, ["Third"]);
     assert.deepEqual([ack.id, ack.seq, ack.replayed, third.messageId, await chat.history()], [id, 1, true, id, before]);
   });
 }
 
 test("an answer is no repetition of another author's, or of a note", async () => {
   const { chat, client, bot } = await meet("v/reused");
-  await client.chat.streamAnswer({ conversationId: chat.id, purpose, author: sdk.bot("bot/2"), requestId: "1" }, ["First"]);
+  const others = { conversationId: chat.id, purpose, author: sdk.bot("bot/2"), requestId: "1" };
+  await client.chat.streamAnswer(others, ["First"]);
   await bot.send({ text: "First", private: true, requestId: "2" });
   for (const requestId of ["1", "2"]) {
     await assert.rejects(bot.streamAnswer(["Second"], { requestId }), { reason: "REQUEST_ID_REUSED", requestId });

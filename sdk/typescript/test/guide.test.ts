@@ -17,8 +17,8 @@ async function run(marker: string, names: object, isDone: () => boolean | Promis
   const code = page.split(/^```.*\n/m).find((it, at) => at % 2 === 1 && it.includes(marker));
   const client = await connect();
   const scope = { bot: sdk.bot, EunoeError: sdk.EunoeError, filePositions: () => new Map(), client, purpose, ...names };
-  const sample = runInThisContext(`async ({ ${Object.keys(scope).join()} }) => {${code!}}`) as (it: object) => Promise<void>;
-  const running = sample(scope);
+  const source = `async ({ ${Object.keys(scope).join()} }) => {${code!}}`;
+  const running = (runInThisContext(source) as (it: object) => Promise<void>)(scope);
   try {
     for (let tries = 0; !(await isDone()); tries++) {
       assert.ok(tries < 1_200, "the sample has not got that far");

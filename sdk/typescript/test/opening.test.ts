@@ -105,14 +105,16 @@ test("a visitor opens their conversation in any spelling of their reference", as
   }
 });
 
-const spellings = (stem: string) => [`${stem}e\u0301`, `${stem}\u00e9`, ` ${stem}\u00e9\u00a0`, `\u200e${stem}\u00e9\ufe0f\n`];
+const spellings = (stem: string) =>
+  [`${stem}e\u0301`, `${stem}\u00e9`, ` ${stem}\u00e9\u00a0`, `\u200e${stem}\u00e9\ufe0f\n`];
 const opened = async (client: sdk.Client, subject: string) =>
   (await client.conversation({ purpose, name: "help", author: sdk.visitor(subject) })).id;
 
 /** Opens the name by the bytes of the reference, as 0.4.0 did. */
 async function created(client: sdk.Client, subject: string) {
   const requestId = createHash("sha256").update(`4 help ${subject}`).digest("hex");
-  const creation = { requestId, profile: sdk.Profile.SUPPORT, participants: [sdk.visitor(subject)], purposes: [purpose] };
+  const participants = [sdk.visitor(subject)];
+  const creation = { requestId, profile: sdk.Profile.SUPPORT, participants, purposes: [purpose] };
   return (await client.chat.create(creation)).id;
 }
 
@@ -134,10 +136,11 @@ test("a token opens its name in its own spelling", async () => {
 
 test("a tenant that compares bytes keeps its names", async ({ mock }) => {
   mock.method(platform.policies, "getProcessingPolicy", () => ({ referenceRule: ReferenceRule.EXACT }));
-  for (const subject of spellings("v/andr")) assert.equal(await created(platform, subject), await opened(platform, subject));
+  for (const it of spellings("v/andr")) assert.equal(await created(platform, it), await opened(platform, it));
 });
 
 test("a person who was stored before the rule keeps their names", async ({ mock }) => {
-  mock.method(platform.subjects, "getSubject", ({ subject }: { subject: string }) => ({ generation: Buffer.from(subject) }));
-  for (const subject of spellings("v/zo")) assert.equal(await created(platform, subject), await opened(platform, subject));
+  const separate = ({ subject }: { subject: string }) => ({ generation: Buffer.from(subject) });
+  mock.method(platform.subjects, "getSubject", separate);
+  for (const it of spellings("v/zo")) assert.equal(await created(platform, it), await opened(platform, it));
 });

@@ -83,8 +83,8 @@ async function storedParts(pool: Pool, input: MessageInput, options: CallOptions
   const { conversationId, purpose, requestId } = input;
   const request = { conversationId, purpose, message: { case: "messageRef", value: requestId } } as const;
   try {
-    const { message } = (await unary(pool, ChatService.method.getMessage, request, options, { conversationId })).response;
-    return message?.state === ContentState.OK ? message.parts : [];
+    const { response } = await unary(pool, ChatService.method.getMessage, request, options, { conversationId });
+    return response.message?.state === ContentState.OK ? response.message.parts : [];
   } catch (thrown) {
     const error = fromThrown(thrown);
     if (error.code === "NOT_FOUND") return [];
