@@ -10,7 +10,6 @@ from rendering import (
     ISSUED,
     ChartTest,
     Object,
-    Refused,
     bound,
     classes,
     configs,
