@@ -179,8 +179,8 @@ storage:
   # The chart refuses volumes that do not outlive their claims. false accepts that deleting the namespace can destroy
   # all data. true is your own answer, and counts only where the check finds none, as under Argo CD.
   retained: null
-  # false if Helm may not get PersistentVolumes and StorageClasses or, where Velero is installed, let the jobs label the
-  # volumes. Then set `retained`, and label the volumes for Velero yourself.
+  # false if Helm may not get PersistentVolumes and StorageClasses, or let the jobs label the volumes. Then set
+  # `retained`, and label the volumes for Velero yourself.
   checkRetention: true
 
 resources:

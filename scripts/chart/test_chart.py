@@ -310,7 +310,7 @@ class Chart(ChartTest):
         self.assertIn("account", mounts(spec["initContainers"][0]))
         self.assertNotIn("account", mounts(spec["containers"][0]))
         self.assertFalse(spec["automountServiceAccountToken"])
-        unchecked = render(residency={"checkMachines": False})
+        unchecked = render(residency={"checkMachines": False}, storage={"checkRetention": False, "retained": True})
         self.assertEqual([name for name in unchecked if "ClusterRole" in name], [])
         # Pods that still have the flag must not ask either.
         self.assertEqual(json.loads(unchecked["ConfigMap/chats"]["data"]["regions.json"])["regions"], {})

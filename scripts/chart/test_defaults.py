@@ -154,20 +154,22 @@ class Velero(ChartTest):
             return f"kubectl label --overwrite persistentvolume {volumes} velero.io/exclude-from-backup=true"
 
         self.assertNotIn("Velero", install_notes(WITH_VELERO))
-        self.assertIn(f"installs Velero: {command(2, 3)}", install_notes(RETAINING | labelled("true", None)))
+        self.assertNotIn("Velero", install_notes(RETAINING))
+        by_hand = install_notes(RETAINING, storage={"retained": True, "checkRetention": False})
+        self.assertIn(f"installs Velero: {command(1, 2, 3)}", by_hand)
         excluded = WITH_VELERO | labelled("true", "true", "true")
         self.assertNotIn("Velero", install_notes(excluded))
         unchecked = install_notes(excluded, storage={"retained": True, "checkRetention": False})
         self.assertIn(f"Run this now: {command(1, 2, 3)}", unchecked)
 
-    def test_the_jobs_may_label_volumes_only_where_it_is_installed(self) -> None:
+    def test_the_jobs_may_label_volumes_before_it_is_installed(self) -> None:
         def grants_patch(*options: str, **storage: bool) -> bool:
             rendered = helm("template", "chats", "helm/eunoe", *options, values={"storage": {"retained": True} | storage})
             return "resources: [persistentvolumes], verbs: [patch]" in rendered
 
         self.assertTrue(grants_patch("--api-versions=velero.io/v1"))
         self.assertFalse(grants_patch("--api-versions=velero.io/v1", checkRetention=False))
-        self.assertFalse(grants_patch())
+        self.assertTrue(grants_patch())
 
 
 class Backups(ChartTest):

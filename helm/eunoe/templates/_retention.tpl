@@ -57,9 +57,9 @@ get, or "" if that is unknown. One that exists also has its `name`, and `isExclu
 {{ include "eunoe.hasApi" (list . "velero.io/v1") }}
 {{- end }}
 
-{{/* "true" if the jobs label the volumes. That right covers the whole cluster, so they get it only where it is needed. */}}
+{{/* "true" if the jobs label the volumes. They do so without Velero too, because someone may install it later. */}}
 {{- define "eunoe.labelsVolumes" -}}
-{{ if and (include "eunoe.hasVelero" .) (include "eunoe.automated" .) (dig "checkRetention" true .Values.storage) }}true{{ end }}
+{{ if and (include "eunoe.automated" .) (dig "checkRetention" true .Values.storage) }}true{{ end }}
 {{- end }}
 
 {{/* The command that makes Velero skip volumes. Their claims' labels are not enough. Argument: the volumes. */}}

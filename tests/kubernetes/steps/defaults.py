@@ -11,6 +11,8 @@ from release import Release, claim_name
 from steps import backup, disaster, installation
 from steps.refusals import check_refused
 
+VELERO_LABEL = "velero.io/exclude-from-backup"
+
 
 def check_brake(release: Release) -> None:
     messages = release.findings("brake")
@@ -60,9 +62,22 @@ def pass_doctor(release: Release) -> None:
         eventually(lambda: check_strict_doctor(release), 240)
 
 
+def volume_of(release: Release, node_id: int) -> str:
+    return release.namespace.kubectl("get", "pvc", claim_name(node_id), "--output=jsonpath={.spec.volumeName}")
+
+
+def check_volumes_are_labelled(release: Release) -> None:
+    for node_id in release.ids():
+        volume = release.namespace.kubectl("get", "persistentvolume", volume_of(release, node_id), "--output=json")
+        labels = json.loads(volume)["metadata"].get("labels", {})
+        check(labels.get(VELERO_LABEL) == "true", f"Velero would snapshot the volume of node {node_id}")
+
+
 def exclude_from_velero(release: Release) -> None:
     """The chart knows Velero by its API."""
     namespace = release.namespace
+    check_volumes_are_labelled(release)
+    namespace.kubectl("label", "persistentvolume", volume_of(release, min(release.ids())), f"{VELERO_LABEL}-")
     namespace.define_kind("velero.io", "v1", "Backup")
     try:
         check_refused(release, release.values(), "volumes that Velero would snapshot", "Velero can snapshot")
@@ -72,9 +87,7 @@ def exclude_from_velero(release: Release) -> None:
             release.upgrade(release.values())
         values = release.values()
         release.upgrade(values | {"nodes": values["nodes"] + release.new_nodes(1)})
-        added = namespace.kubectl("get", "pvc", claim_name(max(release.ids())), "--output=jsonpath={.spec.volumeName}")
-        labels = json.loads(namespace.kubectl("get", "persistentvolume", added, "--output=json"))["metadata"]["labels"]
-        check(labels.get("velero.io/exclude-from-backup") == "true", "the jobs have not labelled a new volume")
+        check_volumes_are_labelled(release)
     finally:
         namespace.kubectl("delete", "crd", "backups.velero.io")
 
