@@ -1,9 +1,9 @@
 """Context files, certificates and tokens."""
 
 import shutil
-import ssl
 import time
 from dataclasses import replace
+from functools import partial
 
 import pytest
 
@@ -19,20 +19,34 @@ def create(client):
     return client.create_conversation(eunoe.visitor("visitor/1"), purposes=["support"])
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-be"])
-def test_files_that_windows_saved_are_read(cluster, context, tmp_path, encoding):
+def test_files_that_windows_saved_are_read(cluster, context, tmp_path):
     (tmp_path / "tls").mkdir()
     texts = {name: (cluster.directory / name).read_text() for name in ("context.toml", "tls/ca.pem")}
     texts |= {f"tls/{path.name}": path.read_text() for path in (context.cert, context.key)}
     texts["context.toml"] = 'token_file = "token"\n' + texts["context.toml"]
     texts["token"] = cluster.token(context.tenant, "platform") + "\n"
     for name, text in texts.items():
-        (tmp_path / name).write_text(text, encoding, newline="\r\n")
+        (tmp_path / name).write_text(text, "utf-8-sig", newline="\r\n")
     for role in (None, "platform"):
         saved = eunoe.Context.load(tmp_path / "context.toml", tenant=context.tenant, role=role)
         assert (saved.cert is None) == (role is None)
         with eunoe.Client(saved) as client:
             assert create(client).id
+
+
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be", "latin-1"])
+def test_a_file_in_another_encoding_is_refused(context, tmp_path, encoding):
+    file = tmp_path / "saved"
+    file.write_text("# secret K\xf6ln\n" if encoding == "latin-1" else "secret", encoding)
+    for read in [
+        lambda: eunoe.Context.load(file),
+        lambda: eunoe.TokenSigner(key=file, key_id="k", issuer="i", audience="a", tenant="t"),
+        *(partial(eunoe.Client, replace(context, **{it: file})) for it in ("ca", "cert", "key", "token")),
+    ]:
+        with pytest.raises(errors.InvalidArgumentError, match="^BAD_CONTEXT: .*save it as UTF-8") as raised:
+            read()
+        assert str(file) in str(raised.value)
+        assert "secret" not in str(raised.value)
 
 
 @pytest.mark.parametrize(
@@ -45,7 +59,7 @@ def test_files_that_windows_saved_are_read(cluster, context, tmp_path, encoding)
         ('endpoints = ["unix:/run/x"]\nca = "ca.pem"\ntoken_file = "t"', "is not host:port"),
         ('endpoints = ["a:65536"]\nca = "ca.pem"\ntoken_file = "t"', "is not host:port"),
         ('endpoints = ["a:1"]\nca = "ca.pem"\ntoken_file = "t"', "cannot read the CA certificate"),
-        ('endpoints = ["a:1"]\nca = "context.toml"\ntoken_file = "t"', "contains no unencrypted CERTIFICATE"),
+        ('endpoints = ["a:1"]\nca = "context.toml"\ntoken_file = "t"', "is not a certificate in PEM"),
         ("#" * 2**21, "larger than 1 MiB"),
     ],
     ids=range(9),
@@ -93,11 +107,9 @@ def test_secrets_stay_out_of_errors_and_reprs(context, client):
 
 
 def test_a_tls_failure_has_no_effect(context, connect):
-    pem = ssl.DER_cert_to_PEM_cert(b"not a certificate").encode()
     for settings, cause in [
         ({"server_name": "other.example"}, "not for the server name"),
         ({"ca": context.cert.with_name("dpo.pem")}, "the CA does not verify"),
-        ({"cert": pem}, "cannot connect to 127.0.0.1"),
     ]:
         with pytest.raises(errors.UnavailableError, match=f"^CONNECT_FAILED: .*{cause}") as raised:
             create(connect(replace(context, timeouts=BRIEF, **settings)))

@@ -71,7 +71,7 @@ def test_a_missing_intermediate_fails_calls_and_tails_until_it_is_appended(issue
     client = connect(own)
     assert_refused(lambda: create(client), own, "CERTIFICATE_UNTRUSTED")
     assert_refused(lambda: next(client.tail(chat, purpose="support", after_seq=0)), own, "CERTIFICATE_UNTRUSTED")
-    own.cert.write_text(own.cert.read_text().strip() + intermediate.read_text())
+    own.cert.write_text(own.cert.read_text() + intermediate.read_text())
     assert create(client).id
 
 

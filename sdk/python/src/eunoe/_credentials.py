@@ -2,13 +2,12 @@
 
 import re
 import time
-import warnings
 from contextlib import suppress
 from pathlib import Path
 
-from . import _pem, _text_file
+from ._files import read_text
 from ._status import bad_context
-from ._tls import Tls, check_key
+from ._tls import read_tls
 from .context import Context, Token
 from .errors import EunoeError, UnauthenticatedError
 
@@ -21,8 +20,7 @@ Metadata = tuple[tuple[str, str], ...]
 class Credentials:
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._warned: set[str] = set()
-        self.tls = self._read_tls(None)
+        self.tls = read_tls(context, None)
         self._bearer = () if callable(context.token) else _bearer(context.token)
         self._read_at = time.monotonic()
 
@@ -32,7 +30,7 @@ class Credentials:
             return
         self._read_at = time.monotonic()
         with suppress(EunoeError):
-            self.tls = self._read_tls(self.tls)
+            self.tls = read_tls(self._context, self.tls)
         if isinstance(self._context.token, Path):
             with suppress(EunoeError):
                 self._bearer = _bearer(self._context.token)
@@ -52,27 +50,11 @@ class Credentials:
             error.retryable = True
             raise
 
-    def _read_tls(self, previous: Tls | None) -> Tls:
-        context = self._context
-        ca, ignored = _pem.read(context.ca, "CERTIFICATE", "the CA certificate")
-        cert = key = None
-        if context.cert is not None and context.key is not None:
-            cert, in_cert = _pem.read(context.cert, "CERTIFICATE", "the client certificate")
-            key, in_key = _pem.read(context.key, "PRIVATE KEY", "the client key")
-            ignored += in_cert + in_key
-        for warning in ignored:
-            if warning not in self._warned:
-                self._warned.add(warning)
-                warnings.warn(warning, stacklevel=1)
-        if (tls := Tls(ca, cert, key)) != previous:
-            check_key(tls, context)
-        return tls
-
 
 def _bearer(source: Token | None) -> Metadata:
     if source is None:
         return ()
-    text = _text_file.read(source, "the token") if isinstance(source, Path) else source
+    text = read_text(source, "the token") if isinstance(source, Path) else source
     token = text.strip() if isinstance(text, str) else ""
     if len(token) > _TOKEN_BYTES_MAX or not re.fullmatch(r"[!-~]+", token):
         raise bad_context(f"the token must be 1 to {_TOKEN_BYTES_MAX} printable ASCII characters")

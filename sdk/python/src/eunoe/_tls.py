@@ -1,4 +1,4 @@
-"""The TLS credentials, and what gRPC does not report about them: a mismatched key, and a node's alert."""
+"""The TLS credentials, and what gRPC does not report about them: an unusable file, and a node's alert."""
 
 import base64
 import os
@@ -6,20 +6,24 @@ import re
 import socket
 import ssl
 import time
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
 import grpc
 
-from ._pem import name_of
+from ._files import name_of, read_pem
 from ._status import bad_context
-from .context import Context, Pem
+from .context import Context
 from .errors import EunoeError, UnauthenticatedError
 
 # The HTTP/2 preface with empty settings. A node may wait for it before it sends anything.
 _PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0"
+_CA, _CERT, _KEY = "the CA certificate", "the client certificate", "the client key"
+_PLAIN_KEY = re.compile(
+    rb"^-----BEGIN ((?:RSA |EC )?PRIVATE KEY)-----[ \r]*\n[\w+/=\s]+^-----END \1-----", re.MULTILINE
+)
 _MISMATCHES = {"KEY_VALUES_MISMATCH", "KEY_TYPE_MISMATCH", "NO_CERTIFICATE_ASSIGNED"}
 _UNTRUSTED = (
     "it does not chain to an authority that the node trusts; if an intermediate issued it, append that to the file"
@@ -57,14 +61,35 @@ class Tls:
         return grpc.ssl_channel_credentials(self.ca, self.key, self.cert)
 
 
-def check_key(tls: Tls, context: Context) -> None:
-    """Fails if the key is known to belong to another certificate. Any other problem is left to gRPC."""
+def read_tls(context: Context, previous: Tls | None) -> Tls:
+    """Reads the credentials, and has `ssl` check new ones. With unusable ones, gRPC would only fail to connect."""
+    tls = Tls(
+        read_pem(context.ca, _CA),
+        None if context.cert is None else read_pem(context.cert, _CERT),
+        None if context.key is None else read_pem(context.key, _KEY),
+    )
+    if tls == previous:
+        return tls
+    settings = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    # It never connects, and the nodes decide whether a certificate is strong enough.
+    settings.set_ciphers("DEFAULT:@SECLEVEL=0")
+    cert, key = name_of(context.cert, _CERT), name_of(context.key, _KEY)
+    for name, pem in (name_of(context.ca, _CA), tls.ca), (cert, tls.cert):
+        try:
+            if pem is not None:
+                _trust(settings, pem)
+        except (ssl.SSLError, ValueError):
+            raise bad_context(f"{name} is not a certificate in PEM, or is damaged") from None
+    unusable = bad_context(f"{key} is not an unencrypted private key in PEM")
     try:
-        _present(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), tls, context)
-    except OSError as error:
-        if getattr(error, "reason", None) in _MISMATCHES:
-            key = name_of(context.key or b"", "the client key")
-            raise bad_context(f"{key} does not match {_certificate_name(context)}") from None
+        _present(settings, tls, context)
+    except ssl.SSLError as error:
+        raise (bad_context(f"{key} does not match {cert}") if error.reason in _MISMATCHES else unusable) from None
+    except OSError:
+        # `ssl` has no file to read, so only the key's outline can be checked.
+        if not _PLAIN_KEY.search(tls.key or b""):
+            raise unusable from None
+    return tls
 
 
 def read_alert(address: str, tls: Tls, context: Context, timeout: float) -> str | None:
@@ -75,7 +100,7 @@ def read_alert(address: str, tls: Tls, context: Context, timeout: float) -> str 
         settings = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         settings.minimum_version = ssl.TLSVersion.TLSv1_3
         settings.set_alpn_protocols(["h2"])
-        settings.load_verify_locations(cadata=tls.ca.decode())
+        _trust(settings, tls.ca)
         _present(settings, tls, context)
         with (
             socket.create_connection((host.strip("[]"), int(port)), timeout) as plain,
@@ -101,21 +126,17 @@ def refusal(alert: str | None, tls: Tls, context: Context) -> EunoeError | None:
     if alert not in _ALERTS or tls.cert is None:
         return None
     reason, cause = (alert == "CERTIFICATE_EXPIRED" and _invalidity(tls.cert)) or _ALERTS[alert]
-    return UnauthenticatedError(reason, f"the node refused {_certificate_name(context)}: {cause}")
+    return UnauthenticatedError(reason, f"the node refused {name_of(context.cert, _CERT)}: {cause}")
 
 
 def is_refusal(error: EunoeError) -> bool:
     return not error.from_node and error.reason in _REASONS
 
 
-def _certificate_name(context: Context) -> str:
-    return name_of(context.cert or b"", "the client certificate")
-
-
 def _invalidity(chain: bytes) -> tuple[str, str] | None:
     """Returns the reason and the cause if, by this machine's clock, the first certificate is not valid."""
     with suppress(ValueError):
-        if validity := _VALIDITY.search(base64.b64decode(chain.split(b"-----")[2])):
+        if validity := _VALIDITY.search(base64.b64decode(chain.partition(b"CERTIFICATE-----")[2].partition(b"-")[0])):
             start, end = (_time(digits.decode()) for digits in validity.groups())
             if datetime.now(UTC) < start:
                 return "CERTIFICATE_NOT_YET_VALID", f"it is not valid before {start:%Y-%m-%dT%H:%M:%SZ}"
@@ -129,22 +150,28 @@ def _time(digits: str) -> datetime:
     return datetime.strptime(century + digits, "%Y%m%d%H%M%S").replace(tzinfo=UTC)
 
 
+def _trust(settings: ssl.SSLContext, pem: bytes) -> None:
+    # gRPC uses a `TRUSTED CERTIFICATE`, but `cadata` would skip it.
+    settings.load_verify_locations(cadata=pem.decode().replace("TRUSTED CERTIFICATE", "CERTIFICATE"))
+
+
 def _present(settings: ssl.SSLContext, tls: Tls, context: Context) -> None:
     """Loads the client's certificate. `ssl` reads only files, and the key must never be written to a disk."""
     if tls.cert is None or tls.key is None:
         return
-    if hasattr(os, "memfd_create"):
-        with suppress(FileNotFoundError, PermissionError), open(os.memfd_create("eunoe"), "wb") as memory:
-            memory.write(tls.cert + tls.key)
-            memory.flush()
-            settings.load_cert_chain(f"/proc/self/fd/{memory.fileno()}")
-            return
     # Without a password, OpenSSL would ask for one on the terminal.
-    settings.load_cert_chain(_strict_file(context.cert, tls.cert), _strict_file(context.key, tls.key), password="")
+    if hasattr(os, "memfd_create"):
+        with suppress(FileNotFoundError, PermissionError), ExitStack() as files:
+            settings.load_cert_chain(_in_memory(tls.cert, files), _in_memory(tls.key, files), password="")
+            return
+    if not isinstance(context.cert, str | Path) or not isinstance(context.key, str | Path):
+        raise FileNotFoundError
+    settings.load_cert_chain(context.cert, context.key, password="")
 
 
-def _strict_file(source: Pem | None, pem: bytes) -> Path:
-    """Returns the caller's own file, if OpenSSL finds the same content in it as the SDK."""
-    if isinstance(source, str | Path) and b"\n" + pem in b"\n" + Path(source).read_bytes().replace(b"\r\n", b"\n"):
-        return Path(source)
-    raise FileNotFoundError
+def _in_memory(content: bytes, files: ExitStack) -> str:
+    """Returns the path of a file that exists until `files` is closed."""
+    file = files.enter_context(os.fdopen(os.memfd_create("eunoe"), "wb"))
+    file.write(content)
+    file.flush()
+    return f"/proc/self/fd/{file.fileno()}"

@@ -9,7 +9,7 @@ from dataclasses import astuple, dataclass, field
 from pathlib import Path
 from typing import Any, Self, TypeVar
 
-from . import _text_file
+from ._files import read_text
 from ._status import bad_context
 
 Pem = str | Path | bytes
@@ -86,7 +86,7 @@ class Context:
         """
         file = context_file(path)
         try:
-            table = tomllib.loads(_text_file.read(file, "the context"))
+            table = tomllib.loads(read_text(file, "the context"))
         except tomllib.TOMLDecodeError as error:
             raise bad_context(f"{file}: {error}") from None
         if unknown := _unknown_keys(table):

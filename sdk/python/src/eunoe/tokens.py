@@ -4,7 +4,7 @@ import time
 from pathlib import Path
 from typing import Self
 
-from . import _text_file
+from ._files import name_of, read_pem
 from ._status import bad_context
 from .context import Pem, context_file
 from .errors import InvalidArgumentError
@@ -27,11 +27,12 @@ class TokenSigner:
         if isinstance(key, str) and "-----BEGIN" in key:
             # As a path, the key would appear in the error.
             key = key.encode()
-        pem = _text_file.read(key if isinstance(key, bytes) else Path(key), "the issuer's key")
+        pem = read_pem(key, "the issuer's key")
         try:
-            private = load_pem_private_key(pem.encode(), None)
+            private = load_pem_private_key(pem, None)
         except (TypeError, ValueError, UnsupportedAlgorithm):
-            raise bad_context("the issuer's key is not an unencrypted private key in PEM") from None
+            name = name_of(key, "the issuer's key")
+            raise bad_context(f"{name} is not an unencrypted private key in PEM") from None
         if isinstance(private, ec.EllipticCurvePrivateKey) and private.curve.name in _CURVES:
             self._algorithm = _CURVES[private.curve.name]
         elif isinstance(private, rsa.RSAPrivateKey):
