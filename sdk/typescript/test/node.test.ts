@@ -204,15 +204,10 @@ test("context and token files from a Windows editor are read, and broken ones ar
   const [path, tokenFile] = [join(cluster.dir, "saved.toml"), join(cluster.dir, "saved.jwt")];
   const clean = `token_file = "saved.jwt"\n${await readFile(cluster.context, "utf8")}`;
   const token = await cluster.token("saved", "platform");
-  for (const encoding of ["utf8", "utf16le"] as const) {
-    await writeFile(path, `\ufeff${clean.replaceAll("\n", "\r\n")}`, encoding);
-    await writeFile(tokenFile, `\ufeff${token}\r\n`, encoding);
-    assert.equal((await sdk.readContext({ path })).certificate, undefined);
-    assert.match((await create(await connect("saved", { path }))).id, /^[0-9a-f]{32}$/);
-  }
-  const { endpoints } = await sdk.readContext({ path });
-  await writeFile(path, clean.replaceAll("\n", "\r"));
-  assert.deepEqual((await sdk.readContext({ path })).endpoints, endpoints);
+  await writeFile(path, `\ufeff${clean.replaceAll("\n", "\r\n")}`);
+  await writeFile(tokenFile, `\ufeff${token}\r\n`);
+  assert.equal((await sdk.readContext({ path })).certificate, undefined);
+  assert.match((await create(await connect("saved", { path }))).id, /^[0-9a-f]{32}$/);
   for (const [content, cause] of [
     ["\nsecret secret", /line 2/],
     ["", /endpoints/],

@@ -1,10 +1,9 @@
-// Certificates and keys as people save them, against a real node.
+// Usable and unusable certificate and key files, against a real node.
 import assert from "node:assert/strict";
-import { X509Certificate } from "node:crypto";
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import * as sdk from "../src/node.js";
 import { failure, run, startCluster } from "./cluster.js";
@@ -15,6 +14,8 @@ const options = { ...context, tenant: "", timeouts: { connectMs: 60_000, callMs:
 const read = (name: string) => readFile(join(cluster.dir, "tls", name), "utf8");
 const [ca, cert, key] = [await read("ca.pem"), await read("operator.pem"), await read("operator.key")];
 const block = (label: string, body = "QUJD") => `-----BEGIN ${label}-----\n${body}\n-----END ${label}-----\n`;
+const [NO_CERTIFICATE, NO_KEY] = ["is not a certificate in PEM", "is not an unencrypted private key in PEM"];
+const NO_TEXT = "is binary or in another encoding: save it as UTF-8 text";
 
 async function saved(name: string, content: string | Buffer) {
   await writeFile(join(cluster.dir, name), content);
@@ -26,22 +27,23 @@ async function assertServed(settings: Partial<sdk.NodeOptions>) {
   assert.equal((await client.cluster.listNodes({}).finally(() => client.close())).nodes.length, 1);
 }
 
-test("every block is found however the file was saved", async () => {
-  for (const save of [
-    (text: string) => text.replaceAll("-----\n-----", "----------"),
-    (text: string) => `  ${text}`.replaceAll("\n", "\n  "),
-    (text: string) => text.replaceAll("\n", " "),
-    (text: string) => text.replaceAll("\n", "\\n"),
-    (text: string) => text.replaceAll("-----BEGIN", "\ufeff-----BEGIN"),
-    (text: string) => Buffer.from(`\ufeff${text.replaceAll("\n", "\r\n")}`, "utf16le"),
-    (text: string) => Buffer.from(`subject=K\xf6ln\n${text}# end`, "latin1"),
-  ]) {
-    const both = await saved("both.pem", save(cert + ca + key));
-    const authorities = await saved("ca.pem", save(cert + ca));
-    await assertServed({ ca: authorities, certificate: { cert: both, key: both } });
+async function assertRefused(setting: "ca" | "cert" | "key", content: string | Buffer, cause: string) {
+  const file = await saved("unusable", content);
+  const settings = setting === "ca" ? { ca: file } : { certificate: { cert, key, [setting]: file } };
+  const error = await failure(sdk.connect({ ...options, ...settings }));
+  assert.equal(error.reason, "BAD_CONTEXT");
+  assert.ok(error.message.includes(`${file.path} ${cause}`), error.message);
+  assert.ok(!error.message.includes(key.split("\n")[1]!));
+}
+
+test("concatenated files with marks and CRLF are used", async () => {
+  for (const comment of ["", "# K\xf6ln\n"]) {
+    const save = (...parts: string[]) =>
+      parts.map((part) => `\ufeff${comment}${part}`.replaceAll("\n", "\r\n")).join("");
+    const both = await saved("both.pem", save(cert, ca, key));
+    await assertServed({ ca: await saved("ca.pem", save(cert, ca)), certificate: { cert: both, key: both } });
+    await assertServed({ certificate: { cert: save(cert), key: save(key) } });
   }
-  const certificate = { cert: cert.replaceAll("\n", "\r\n"), key: key.replaceAll("\n", "\\n") };
-  await assertServed({ certificate });
 });
 
 test("an authority with trust settings is used", async () => {
@@ -49,50 +51,57 @@ test("an authority with trust settings is used", async () => {
   await assertServed({ ca: (await run("openssl", ["x509", "-in", path, "-addtrust", "serverAuth"])).stdout });
 });
 
-test("an unusable file is refused with its cause", async () => {
-  const digits = key.split("\n")[1]!;
-  for (const [setting, content, cause] of [
-    ["cert", " \n", "is empty"],
-    ["cert", new X509Certificate(cert).raw, "is binary"],
-    ["cert", block("X509 CRL") + cert.slice(0, 99), "is incomplete: the block in line 4"],
-    ["cert", cert.slice(0, 99) + cert, "is incomplete: the block in line 1"],
-    ["cert", block("PKCS7"), "cannot be used: line 1 has a PKCS#7 bundle"],
-    ["cert", key, "contains no certificate"],
-    ["key", key.slice(0, 99), "is incomplete"],
-    ["key", block("PRIVATE KEY", `${digits}…`), "is damaged"],
-    ["key", block("ENCRYPTED PRIVATE KEY", digits), "is encrypted"],
-    ["key", block("EC PRIVATE KEY", `Proc-Type: 4,ENCRYPTED\nDEK-Info: DES,00\n\n${digits}`), "is encrypted"],
-    ["key", await read("dpo.key"), "does not match the client certificate"],
-  ] as const) {
-    const file = await saved("unusable", content);
-    const error = await failure(sdk.connect({ ...options, certificate: { cert, key, [setting]: file } }));
-    assert.equal(error.reason, "BAD_CONTEXT");
-    assert.ok(error.message.includes(`${file.path} ${cause}`), error.message);
-    assert.ok(!error.message.includes(digits));
+test("a damaged file is refused", async () => {
+  for (const damage of [
+    () => "",
+    () => " \n",
+    (text: string) => text.slice(0, 99),
+    (text: string) => text.replace("\nM", "\n!"),
+    (text: string) => `  ${text}`.replaceAll("\n", "\n  "),
+    (text: string) => text.replaceAll("\n", " "),
+    (text: string) => text.replaceAll("\n", "\\n"),
+  ]) {
+    await assertRefused("ca", damage(ca), NO_CERTIFICATE);
+    await assertRefused("cert", damage(cert), NO_CERTIFICATE);
+    await assertRefused("key", damage(key), NO_KEY);
   }
 });
 
-test("ignored contents give one warning each, also if the file is read again", async (t) => {
-  const other = block("PRIVATE KEY");
-  const before = `${block("X509 CRL")}${block("secret")}# ${other}${other.slice(1)}${cert}${key}`;
-  const both = await saved("ignored.pem", before + other);
-  const warnings: string[] = [];
-  process.on("warning", ({ message }) => warnings.push(message.split(";")[0]!));
-  const client = await sdk.connect({ ...options, certificate: { cert: both, key: both } });
-  t.after(() => client.close());
-  await sleep(5_100);
-  await client.cluster.listNodes({});
-  const expected = [
-    "1 has a revocation list",
-    "4 has a block of an unknown type",
-    "7 has a block after other text",
-    "12 has an END line without its start",
-    `${before.split("\n").length} has a second private key`,
-  ];
-  assert.deepEqual(
-    warnings,
-    expected.map((it) => `part of ${both.path} is ignored: line ${it}`),
-  );
+test("an unusable file is refused with its cause", async () => {
+  const encrypted = (type: "pkcs8" | "sec1") =>
+    createPrivateKey(key).export({ type, format: "pem", cipher: "aes-128-cbc", passphrase: "secret" });
+  for (const [setting, content, cause] of [
+    ["ca", cert + ca.slice(0, 99), NO_CERTIFICATE],
+    ["cert", new X509Certificate(cert).raw, NO_TEXT],
+    ["cert", cert.slice(0, 99) + cert, NO_CERTIFICATE],
+    ["cert", cert.trim() + ca, NO_CERTIFICATE],
+    ["cert", block("CERTIFICATE"), NO_CERTIFICATE],
+    ["cert", block("PKCS7"), NO_CERTIFICATE],
+    ["cert", key, NO_CERTIFICATE],
+    ["key", cert, NO_KEY],
+    ["key", encrypted("pkcs8"), NO_KEY],
+    ["key", encrypted("sec1"), NO_KEY],
+    ["key", await read("dpo.key"), "does not match the client certificate"],
+  ] as const) {
+    await assertRefused(setting, content, cause);
+  }
+});
+
+test("a file in another encoding is refused", async () => {
+  const withToken = await saved("token.toml", `token_file = "other"\n${await readFile(cluster.context, "utf8")}`);
+  for (const content of [
+    Buffer.from(`\ufeff${key}`, "utf16le"),
+    Buffer.from(key, "utf16le"),
+    Buffer.from(key, "utf16le").swap16(),
+    Buffer.from(`# K\xf6ln\n${key}`, "latin1"),
+  ]) {
+    for (const setting of ["ca", "cert", "key"] as const) await assertRefused(setting, content, NO_TEXT);
+    const file = await saved("other", content);
+    const isNamed = ({ message }: Error) => message.endsWith(`${file.path} ${NO_TEXT}`);
+    await assert.rejects(sdk.readContext(file), isNamed);
+    await assert.rejects((await sdk.readContext(withToken)).token as () => Promise<string>, isNamed);
+    assert.throws(() => sdk.tokenSigner({ key: file, keyId: "k", issuer: "i", audience: "a", tenant: "t" }), isNamed);
+  }
 });
 
 test("the HTTP address in a context file is ignored", async () => {

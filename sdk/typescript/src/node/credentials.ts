@@ -2,10 +2,10 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext } from "node:tls";
 
+import { checkKeys } from "../calls/keys.js";
 import { badContext, type EunoeError, RefusedCertificate } from "../error.js";
 import type { ClientCertificate, Pem } from "./context.js";
-import { codeOf } from "./files.js";
-import { nameOf, readPem, type Wanted } from "./pem.js";
+import { codeOf, readText } from "./files.js";
 
 const MAX_AGE_MS = 5_000;
 const [CA, CERT, KEY] = ["the CA certificate", "the client certificate", "the client key"];
@@ -47,7 +47,6 @@ interface Loaded {
 export class Credentials {
   readonly #ca: Pem;
   readonly #certificate: ClientCertificate | undefined;
-  readonly #warned = new Set<string>();
   #loaded: Loaded | undefined;
   #current: Promise<SecureContext> | undefined;
   #readAt = 0;
@@ -96,46 +95,57 @@ export class Credentials {
 
   async #load(): Promise<SecureContext> {
     const files = this.#certificate;
-    const ca = await this.#read(this.#ca, "certificate", CA);
-    const cert = files && (await this.#read(files.cert, "certificate", CERT));
-    const key = files && (await this.#read(files.key, "private key", KEY));
+    const ca = await read(this.#ca, CA);
+    const cert = files && (await read(files.cert, CERT));
+    const key = files && (await read(files.key, KEY));
     const text = [ca, cert, key].join();
     if (this.#loaded?.text === text) return this.#loaded.context;
-    // Node.js would ignore a CA that it cannot parse.
-    usable(nameOf(this.#ca, CA), () => new X509Certificate(ca));
+    firstCertificate(this.#ca, CA, ca);
     const own = files && matching(files, cert ?? "", key ?? "");
-    const context = usable("the client certificate or its key", () =>
+    const context = usable(`${nameOf(files?.cert ?? "", CERT)} or its key cannot be used`, () =>
       // Like the nodes, trust an intermediate whose root is not listed.
       createSecureContext({ ca, cert, key, minVersion: "TLSv1.3", allowPartialTrustChain: true }),
     );
     this.#loaded = { text, context, own };
     return context;
   }
+}
 
-  async #read(source: Pem, wanted: Wanted, what: string): Promise<string> {
-    const { pem, warnings } = await readPem(source, wanted, what);
-    for (const warning of warnings.filter((it) => !this.#warned.has(it))) {
-      this.#warned.add(warning);
-      process.emitWarning(warning, "EunoeWarning");
-    }
-    return pem;
+function nameOf(source: Pem, what: string): string {
+  return typeof source === "string" ? what : `${what} ${source.path}`;
+}
+
+async function read(source: Pem, what: string): Promise<string> {
+  if (typeof source !== "string") {
+    checkKeys({ name: what, keys: ["path"] }, source);
+    return readText(source.path, what);
   }
+  if (!source.includes("-----BEGIN ")) throw badContext(`${what} is not PEM text; give a file as { path }`);
+  return source;
+}
+
+/** Returns the first certificate of `pem`, if Node.js can parse all of them. */
+function firstCertificate(source: Pem, what: string, pem: string): X509Certificate {
+  return usable(`${nameOf(source, what)} is not a certificate in PEM, or is damaged`, () => {
+    // As `ca`, a damaged one would be ignored. This context never connects, so weak keys do not matter.
+    createSecureContext({ cert: pem, ciphers: "DEFAULT:@SECLEVEL=0" });
+    return new X509Certificate(pem);
+  });
 }
 
 /** Returns the first certificate of `cert`, if `key` is its key. */
 function matching(files: ClientCertificate, cert: string, key: string): X509Certificate {
-  const [certName, keyName] = [nameOf(files.cert, CERT), nameOf(files.key, KEY)];
-  const own = usable(certName, () => new X509Certificate(cert));
-  if (!usable(keyName, () => own.checkPrivateKey(createPrivateKey(key)))) {
-    throw badContext(`${keyName} does not match ${certName}`);
-  }
+  const own = firstCertificate(files.cert, CERT, cert);
+  const name = nameOf(files.key, KEY);
+  const parsed = usable(`${name} is not an unencrypted private key in PEM`, () => createPrivateKey(key));
+  if (!own.checkPrivateKey(parsed)) throw badContext(`${name} does not match ${nameOf(files.cert, CERT)}`);
   return own;
 }
 
-function usable<T>(what: string, parse: () => T): T {
+function usable<T>(problem: string, parse: () => T): T {
   try {
     return parse();
   } catch (error) {
-    throw badContext(`${what} cannot be used: ${codeOf(error)}`);
+    throw badContext(`${problem}: ${codeOf(error)}`);
   }
 }

@@ -5,7 +5,7 @@ import { badContext } from "../error.js";
 
 const FILE_BYTES_MAX = 1024 * 1024;
 
-/** Reads UTF-8 or UTF-16 text, with or without a byte order mark. `what` describes the file in errors. */
+/** Reads UTF-8 text. `what` describes the file in errors. */
 export async function readText(path: string, what: string): Promise<string> {
   let bytes;
   try {
@@ -14,10 +14,18 @@ export async function readText(path: string, what: string): Promise<string> {
     throw badContext(`cannot read ${what} ${path}: ${codeOf(error)}`);
   }
   if (bytes.length > FILE_BYTES_MAX) throw badContext(`${what} ${path} is larger than 1 MiB`);
-  const isBigEndian = bytes[0] === 0xfe || bytes[0] === 0;
-  const isLittleEndian = bytes[0] === 0xff || bytes[1] === 0;
-  const decoder = new TextDecoder(isBigEndian ? "utf-16be" : isLittleEndian ? "utf-16le" : "utf-8");
-  return decoder.decode(bytes).replace(/\r\n?/g, "\n");
+  return decodeText(bytes, `${what} ${path}`);
+}
+
+/** Decodes UTF-8, with or without a byte order mark. `name` names the file in errors. */
+export function decodeText(bytes: Uint8Array, name: string): string {
+  try {
+    // UTF-16 without a byte order mark would pass for UTF-8.
+    if (!bytes.includes(0)) return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+  } catch {
+    // Both causes have one remedy.
+  }
+  throw badContext(`${name} is binary or in another encoding: save it as UTF-8 text`);
 }
 
 /** Returns the code of a system or TLS error, such as `ECONNREFUSED`. */

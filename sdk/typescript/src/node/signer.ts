@@ -4,9 +4,9 @@ import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
 import { checkKeys } from "../calls/keys.js";
-import { badContext } from "../error.js";
+import { badContext, EunoeError } from "../error.js";
 import { contextPath, type Pem, type Role } from "./context.js";
-import { codeOf } from "./files.js";
+import { codeOf, decodeText } from "./files.js";
 
 const RSA_BITS_MIN = 2_048;
 const DIGESTS = { ES256: "sha256", ES384: "sha384", RS256: "sha256", EdDSA: null };
@@ -77,9 +77,9 @@ function loadKey(pem: Pem): KeyObject {
   const name = typeof pem === "object" ? `the issuer's key ${pem.path}` : "the issuer's key";
   if (typeof pem === "object") checkKeys({ name: "the issuer's key", keys: ["path"] }, pem);
   try {
-    return createPrivateKey(typeof pem === "object" ? readFileSync(pem.path) : pem);
+    return createPrivateKey(typeof pem === "object" ? decodeText(readFileSync(pem.path), name) : pem);
   } catch (error) {
-    throw badContext(`${name} cannot be used: ${codeOf(error)}`);
+    throw error instanceof EunoeError ? error : badContext(`${name} cannot be used: ${codeOf(error)}`);
   }
 }
 
