@@ -81,6 +81,17 @@ async fn unknown_to(program: &Path, commands: &Commands) -> Vec<String> {
     unknown
 }
 
+/// Whether a line of the newest release notes says that a command, or its flag, is gone.
+fn is_announced(line: &str) -> bool {
+    let (command, flag) = line.split_at(line.find(" -").unwrap_or(line.len()));
+    let shown = [format!(" {command}`"), format!("{}`", flag.trim())];
+    let changelog = std::fs::read_to_string(eunoe_tests::workspace_root().join("CHANGELOG.md")).unwrap();
+    let newest = changelog.split("\n## ").nth(1).unwrap();
+    newest
+        .lines()
+        .any(|note| note.contains(" gone") && shown.iter().all(|name| note.contains(name)))
+}
+
 #[tokio::test]
 #[ignore = "for make compat"]
 async fn every_released_command_and_flag_exists() {
@@ -93,7 +104,8 @@ async fn every_released_command_and_flag_exists() {
             released[command].iter().any(|found| found == flag),
             "{released:?}"
         );
-        let lost = unknown_to(&current, &released).await;
+        let mut lost = unknown_to(&current, &released).await;
+        lost.retain(|line| !is_announced(line));
         assert!(lost.is_empty(), "the released {name} has {lost:?}");
     }
 }
@@ -117,4 +129,7 @@ async fn made_up_commands_and_flags_are_detected() {
             "made-up",
         ]
     );
+    for line in ["relay --made-up", "read --all-changes", "made-up"] {
+        assert!(!is_announced(line), "{line}");
+    }
 }
