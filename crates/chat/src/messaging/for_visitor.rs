@@ -4,7 +4,7 @@
 use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{MessageAt, ParticipantKind, Viewer};
-use eunoe_types::{ErrorCode, Seq, TenantId};
+use eunoe_types::{ConversationId, ErrorCode, Seq, TenantId};
 
 use super::{Ack, ChatService, ConversationName, MessageInput, MessageName, MessageRef, Reader};
 use crate::storage::cache::conversation_not_found;
@@ -35,6 +35,43 @@ impl ChatService {
             .map_err(ApiError::after_the_effect)
     }
 
+    /// Finds a conversation, and what a reader is in it.
+    pub(super) async fn place_of_reader(
+        &self,
+        tenant: &TenantId,
+        reader: &Reader,
+        name: &ConversationName,
+        purpose: &str,
+    ) -> ApiResult<(ConversationId, Viewer)> {
+        let id = self.accessible(tenant, reader, name, purpose).await?.id;
+        let keys = self.context.known_tenant(tenant).await?;
+        let viewer = self.gate.viewer(&keys, reader, &id).await?;
+        Ok((id, viewer.ok_or_else(|| conversation_not_found("conversation"))?))
+    }
+
+    /// Checks that a person may close a conversation, and returns its id.
+    #[boxed]
+    pub async fn closable_by(
+        &self,
+        tenant: &TenantId,
+        person: &Reader,
+        name: &ConversationName,
+        purpose: &str,
+    ) -> ApiResult<ConversationName> {
+        let (id, viewer) = self.place_of_reader(tenant, person, name, purpose).await?;
+        if viewer.is_visitor {
+            let participants = self.rows(&id).await?.participants;
+            let visitors = participants
+                .iter()
+                .filter(|row| row.kind == ParticipantKind::Visitor);
+            if visitors.count() > 1 {
+                let message = "a visitor cannot close a conversation for other visitors";
+                return Err(ApiError::new(ErrorCode::PermissionDenied, "ROLE", message));
+            }
+        }
+        Ok(ConversationName::Id(id))
+    }
+
     /// Finds the message that a platform edits or redacts. With a visitor as reader, it also returns their number for it.
     #[boxed]
     pub async fn find_to_change(
@@ -51,10 +88,7 @@ impl ChatService {
         if *reader == Reader::Tenant {
             return Ok((message, None));
         }
-        let id = self.accessible(tenant, reader, name, purpose).await?.id;
-        let keys = self.context.known_tenant(tenant).await?;
-        let viewer = self.gate.viewer(&keys, reader, &id).await?;
-        let viewer = viewer.ok_or_else(|| conversation_not_found("conversation"))?;
+        let (id, viewer) = self.place_of_reader(tenant, reader, name, purpose).await?;
         let page = self
             .context
             .groups

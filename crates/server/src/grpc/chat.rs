@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use eunoe_chat::call::random_id;
-use eunoe_chat::messaging::{ChatService, ConversationName, NewConversation};
+use eunoe_chat::messaging::{ChatService, ConversationName, NewConversation, Reader};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::health::Faults;
 use eunoe_proto::chat as proto;
@@ -144,19 +144,25 @@ impl Chat {
     async fn close(
         &self,
         caller: ClientIdentity,
-        request: proto::CloseConversationRequest,
+        mut request: proto::CloseConversationRequest,
     ) -> ApiResult<proto::CloseConversationResponse> {
         let tenant = auth::tenant(&caller, &request.tenant)?;
+        let closer = auth::viewing(&caller, &mut request.conversation)?;
         let writer = self.service.own_writer(&tenant, &auth::accessor(&caller)).await?;
         let mut name = input::conversation(request.conversation, &request.conversation_id)?;
         let purpose = input::purpose("purpose", request.purpose)?;
         let time = input::optional_time("close_time", request.close_time)?;
         if let Some(writer) = writer {
             name = self.service.admit_closing(&writer, &name, &purpose, time).await?;
+        } else if let visitor @ Reader::Visitor(_) = closer.reader()? {
+            name = self
+                .service
+                .closable_by(&tenant, &visitor, &name, &purpose)
+                .await?;
         }
         let view = self
             .service
-            .close_conversation(&tenant, &auth::accessor(&caller), &name, &purpose, time)
+            .close_conversation(&tenant, &closer, &name, &purpose, time)
             .await?;
         Ok(proto::CloseConversationResponse {
             conversation: Some(convert::conversation(view)),

@@ -55,9 +55,11 @@ impl Desk {
         if let (own @ Reader::Visitor(_), false) = (caller.reader()?, body.subject.is_empty()) {
             auth::only_self(&own, "subject", &body.subject)?;
         }
+        // With `as_visitor` alone, it covers all of that visitor's conversations.
         let name = body
             .conversation
             .take()
+            .filter(|it| it.name.is_some() || caller.as_visitor.is_none())
             .map(|name| input::conversation_name(Some(name)))
             .transpose()?;
         let page = self.service.search(&tenant, &caller, name, &body).await?;

@@ -265,7 +265,7 @@ export class OpenConversation {
   async closeConversation(options?: CallOptions): Promise<void> {
     await this.#sender.queue;
     if (this.id === "") return;
-    await this.#client.chat.closeConversation({ ...this.#target, conversation: byId(this.id) }, this.#bind(options));
+    await this.#client.chat.closeConversation(this.#target, this.#bind(options));
   }
 
   /**

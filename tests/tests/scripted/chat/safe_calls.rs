@@ -44,12 +44,22 @@ fn a_platform_gets_a_visitors_view_with_the_visitors_numbers() {
             .map(drop)
             .unwrap_err();
         assert_eq!(stranger.reason, "NOT_FOUND");
-        let closed = platform
-            .close_conversation(seen_by("anna"), "support")
-            .await
-            .map(drop)
-            .unwrap_err();
-        assert_eq!(closed.field.as_deref(), Some("conversation.as_visitor"));
+        for (word, found) in [("note", vec![]), ("answer", vec![2])] {
+            let request = eunoe_client::desk_types::SearchMessagesRequest {
+                query: word.to_owned(),
+                purpose: "support".to_owned(),
+                conversation: Some(ConversationName {
+                    name: None,
+                    ..seen_by("anna")
+                }),
+                ..Default::default()
+            };
+            let hits = platform.search_messages(request).await.unwrap().hits;
+            assert_eq!(
+                Vec::from_iter(hits.into_iter().map(|hit| hit.message.unwrap().seq)),
+                found
+            );
+        }
 
         shop.append("anna", "support", "mine").await;
         let request = |seq| eunoe_client::types::RedactMessageRequest {
@@ -110,6 +120,16 @@ fn a_member_cannot_close_a_group() {
             .map(drop)
             .unwrap_err();
         assert_eq!(refused.reason, "ROLE");
+        let for_anna = ConversationName {
+            as_visitor: "anna".to_owned(),
+            ..input::by_ref("group")
+        };
+        let refused = cluster
+            .client("shop")
+            .await
+            .close_conversation(for_anna, "support")
+            .await;
+        assert_eq!(refused.map(drop).unwrap_err().reason, "ROLE");
         bert.close_conversation(input::by_ref("bert"), "support")
             .await
             .unwrap();

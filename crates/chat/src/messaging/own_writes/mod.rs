@@ -179,13 +179,8 @@ impl ChatService {
         purpose: &str,
     ) -> ApiResult<(ConversationId, Viewer)> {
         writer.check_purpose(purpose)?;
-        let id = self
-            .accessible(&writer.tenant, &writer.reader, name, purpose)
-            .await?
-            .id;
-        let tenant = self.context.known_tenant(&writer.tenant).await?;
-        let viewer = self.gate.viewer(&tenant, &writer.reader, &id).await?;
-        Ok((id, viewer.ok_or_else(|| conversation_not_found("conversation"))?))
+        self.place_of_reader(&writer.tenant, &writer.reader, name, purpose)
+            .await
     }
 
     /// Like [`place_of`](Self::place_of), for content. The kind of its author decides who owns it.
@@ -220,18 +215,9 @@ impl ChatService {
         time: Option<TimeMs>,
     ) -> ApiResult<ConversationName> {
         refuse_set(&[("close_time", time.is_some())])?;
-        let (id, viewer) = self.place_of(writer, name, purpose).await?;
-        if viewer.is_visitor {
-            let participants = self.rows(&id).await?.participants;
-            let visitors = participants
-                .iter()
-                .filter(|row| row.kind == ParticipantKind::Visitor);
-            if visitors.count() > 1 {
-                let message = "a visitor's token cannot close a conversation for other visitors";
-                return Err(ApiError::new(ErrorCode::PermissionDenied, "ROLE", message));
-            }
-        }
-        Ok(ConversationName::Id(id))
+        writer.check_purpose(purpose)?;
+        self.closable_by(&writer.tenant, &writer.reader, name, purpose)
+            .await
     }
 
     /// Checks that a person serves a conversation and so may assign it, and returns its id.

@@ -340,7 +340,7 @@ class Conversation:
     async def close_conversation(self) -> None:
         """Closes the conversation for everyone. It accepts no more messages."""
         if self.id:
-            await self._client.close_conversation(self.id, purpose=self._purpose)
+            await self._client.close_conversation(self._target.name, purpose=self._purpose)
 
     async def end(self) -> None:
         """The same as `close_conversation`."""

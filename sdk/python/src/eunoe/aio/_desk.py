@@ -42,7 +42,7 @@ class Desk(Base):
         """Yields the messages that contain all words of `query`, newest first.
 
         `subject` only selects conversations, so a platform also gets their private notes. For a visitor's view, use
-        their token, or a `types.ConversationName` with `as_visitor`.
+        their token, or `conversation=types.ConversationName(as_visitor=…)`.
         """
         name = None if conversation is None else _arguments.conversation_name(conversation)
         request = types.SearchMessagesRequest(
