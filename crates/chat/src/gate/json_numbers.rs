@@ -22,6 +22,14 @@ pub(super) fn mask(json: &mut [u8]) -> u32 {
     strings.map(|string| mask_string(json, &unescaped(string))).sum()
 }
 
+/// Masks text that is not UTF-8. In Latin-1 and its relatives, a digit is its ASCII byte, and UTF-16 only adds a zero.
+pub(super) fn mask_in_any_encoding(text: &mut [u8]) -> u32 {
+    let mut chars = Chars::new(Vec::with_capacity(text.len()));
+    let visible = text.iter().enumerate().filter(|(_, byte)| **byte != 0);
+    chars.extend(visible.map(|(at, byte)| (char::from(*byte), at)));
+    mask_chars(text, &chars)
+}
+
 /// Splits at unescaped quotation marks, so every second piece is a string.
 fn pieces(chars: &[(char, usize)]) -> impl Iterator<Item = &[(char, usize)]> {
     let mut is_escaped = false;

@@ -48,18 +48,26 @@ fn mask_content(content: &mut PartContent) -> u32 {
         PartContent::Text(text) | PartContent::Attachment { name: text, .. } => {
             Masking(true).text(kind, text)
         }
-        PartContent::Data { value, .. } => {
+        PartContent::Data { value, content_type } => {
             let mut bytes = value.to_vec();
             let is_json = kind.duties().mask == Duty::By(Mask::JsonStrings) || is_json(&bytes);
-            let count = match is_json {
+            let mut count = match is_json {
                 true => json_numbers::mask(&mut bytes),
                 false => mask_if_text(&mut bytes),
             };
+            if is_declared_text(content_type) && (bytes.contains(&0) || str::from_utf8(&bytes).is_err()) {
+                count += json_numbers::mask_in_any_encoding(&mut bytes);
+            }
             *value = bytes.into();
             count
         }
         PartContent::Quote(_) => 0,
     }
+}
+
+fn is_declared_text(content_type: &str) -> bool {
+    let content_type = content_type.to_ascii_lowercase();
+    content_type.starts_with("text/") || content_type.contains("charset=")
 }
 
 /// A number alone counts as text.
@@ -127,6 +135,25 @@ mod tests {
             let mut content = data(plain);
             assert_eq!(mask_content(&mut content), 1);
             assert!(content.is_same(&data(masked)));
+        }
+    }
+
+    #[test]
+    fn declared_text_is_masked_in_any_encoding() {
+        let encodings: [fn(&str) -> Vec<u8>; 3] = [
+            |text| text.chars().map(|c| c as u8).collect(),
+            |text| text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            |text| text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        ];
+        for encode in encodings {
+            let data = |content_type: &str, text| PartContent::Data {
+                content_type: content_type.into(),
+                value: encode(text).into(),
+            };
+            let mut content = data("text/plain", "Grüße 4111 1111 1111 1111");
+            assert_eq!(mask_content(&mut content), 1);
+            assert!(content == data("text/plain", "Grüße **** **** **** 1111"));
+            assert!(!has_number(&data("image/png", "Grüße 4111 1111 1111 1111")));
         }
     }
 
