@@ -2,7 +2,8 @@
 //!
 //! Each tenant runs a sequence of the model of rights, with further messages, edits and redactions. One keeper makes
 //! the default call, and catches up after every step. The other starts with the history, is stopped at random, and
-//! sleeps while two weeks pass, all nodes restart and the data groups split.
+//! sleeps while two weeks pass, all nodes restart and the data groups split. At one step, the tenant moves, and both
+//! continue in the target too.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -133,6 +134,10 @@ impl Keeper {
             let Some(response) = watch.try_next().await? else {
                 break;
             };
+            if response.reset {
+                self.positions.clear();
+                self.copy.clear();
+            }
             self.since = wire::optional_time("since_time", response.since_time)?;
             for changed in &response.conversations {
                 let id = ConversationId(erasure_id(&changed.conversation_id).0);
@@ -306,6 +311,7 @@ impl Run {
             })
             .await?;
         self.eager = self.followed(self.eager.clone(), usize::MAX).await?;
+        let move_at = self.random.random_range(1..=steps.len());
         for step in steps {
             self.done += 1;
             if matches!(step.1, Op::Days) {
@@ -321,12 +327,30 @@ impl Run {
                     .call(move |calls| async move { calls.meddle(random).await })
                     .await?;
             }
+            if self.done == move_at {
+                Box::pin(self.follow_move()).await?;
+            }
             self.eager = self.compared(self.eager.clone()).await?;
             if self.random.random_ratio(1, 8) {
                 self.sleepy = self.followed(self.sleepy.clone(), 1).await?;
             }
         }
         self.compared(self.sleepy.clone()).await.map(drop)
+    }
+
+    /// Moves the tenant, and lets copies of both keepers continue in the target. The source then serves again.
+    async fn follow_move(&mut self) -> Result<(), Violation> {
+        let Ok((target, _)) = self.sequence.copy_by_move().await? else {
+            return Ok(());
+        };
+        let source = std::mem::replace(&mut self.sequence.tenant, target);
+        for keeper in [self.eager.clone(), self.sleepy.clone()] {
+            self.compared(keeper)
+                .await
+                .map_err(|violation| format!("after a move, {violation}"))?;
+        }
+        self.sequence.tenant = source;
+        Ok(())
     }
 
     async fn followed(&mut self, mut keeper: Keeper, responses: usize) -> Result<Keeper, Violation> {
