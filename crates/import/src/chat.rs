@@ -1,6 +1,6 @@
 //! The model that every format is read into: a conversation and its turns.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::PathBuf;
 
 use eunoe_client::input;
@@ -71,6 +71,9 @@ pub(super) struct Chat {
     pub(super) is_deleted: bool,
     /// The keys of the messages that the other system has deleted. Another record may still have their text.
     pub(super) deleted_keys: Vec<String>,
+    /// The numbers of the pages of its messages that the input has, if the other system numbers them.
+    pub(super) pages: BTreeSet<u64>,
+    pub(super) pages_total: u64,
     pub(super) desk: Desk,
     /// Each visitor who is a known person, and that person.
     pub(super) links: Vec<(String, String)>,
@@ -173,6 +176,8 @@ impl Chat {
             updated_at: None,
             is_deleted: false,
             deleted_keys: Vec::new(),
+            pages: BTreeSet::new(),
+            pages_total: 0,
             desk: Desk::default(),
             links: Vec::new(),
             turns: Vec::new(),

@@ -1,6 +1,6 @@
-//! `eunoe consent import`: imports consents and withdrawals from another system, with their original times.
+//! `eunoe consent import`: imports consents, withdrawals and objections from another system, with their original times.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::io::Cursor;
 use std::path::PathBuf;
 use std::rc::Rc;
@@ -11,16 +11,18 @@ use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::{files, output};
 use eunoe_client::Client;
-use eunoe_client::types::{ImportConsentsRequest, ImportOutcome};
-use eunoe_types::Role;
-use jiff::tz::TimeZone;
+
+use eunoe_client::types::{
+    EndedData, ImportConsentsRequest, ImportConsentsResponse, ImportOutcome, ImportedDecision, PurposeState,
+    ReferenceRule,
+};
+use eunoe_types::{Role, reference};
 use serde_json::json;
 
-use crate::formats::decisions::{self, Line};
+use crate::formats::decisions::{self, Line, Mapping};
 use crate::input::Passes;
-use crate::place::malformed;
-use crate::settings::{ReadOptions, Settings};
-use crate::times::{self, DateOrder};
+use crate::place::{Place, malformed};
+use crate::settings::{FileOptions, ReadOptions, Settings};
 
 const FILE_BYTES_MAX: u64 = 512 << 20;
 /// The decisions of one call. The cluster takes 256, but each withdrawal waits for all nodes within the call's deadline.
@@ -31,20 +33,15 @@ const BATCH: usize = 128;
 pub struct ConsentImportArgs {
     /// JSON Lines or CSV with subject, purpose, state and time, and for a consent notice and method; - for standard input
     file: PathBuf,
-    /// Keys or columns to leave out, separated by commas. Any other unknown one fails the import
-    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
-    ignore: Vec<String>,
+    #[command(flatten)]
+    mapping: Mapping,
+    #[command(flatten)]
+    options: FileOptions,
     /// Leave out erased people: a file with one reference per line, an erasure ticket, or a directory of such files; may
     /// be repeated
     #[arg(long, value_name = "PATH")]
     erased: Vec<PathBuf>,
-    /// The time zone of times that have no offset, such as Europe/Berlin [default: UTC, with a warning]
-    #[arg(long, value_name = "ZONE", value_parser = times::zone)]
-    timezone: Option<TimeZone>,
-    /// The order of day, month and year in dates such as 03/04/25 [default: what the file's dates allow]
-    #[arg(long, value_enum, value_name = "ORDER")]
-    date_order: Option<DateOrder>,
-    /// Check the file against the tenant's policy, and store nothing
+    /// Check the file against the tenant's policy, show what it would remove, and store nothing
     #[arg(long)]
     dry_run: bool,
 }
@@ -58,6 +55,9 @@ struct Counts {
     already_stored: u64,
     erased: u64,
     being_erased: u64,
+    skipped: usize,
+    /// The withdrawals that end stored data.
+    removals: Vec<(Place, EndedData)>,
 }
 
 impl Counts {
@@ -77,8 +77,11 @@ impl Counts {
     }
 
     fn print(&self, global: &Global, lines: usize, dry_run: bool) -> Result<(), Failure> {
+        let removal = |(place, it): &(Place, EndedData)| json!({"line": place.line, "conversations": it.conversations, "records": it.records});
         let json = json!({
             "lines": lines,
+            "skipped": self.skipped,
+            "removals": Vec::from_iter(self.removals.iter().map(removal)),
             "dry_run": dry_run,
             "in_force": self.in_force,
             "paused": self.paused,
@@ -88,7 +91,7 @@ impl Counts {
             "being_erased": self.being_erased,
         });
         let lines = output::counted(lines as u64, "line");
-        output::result(global.output, &json, || match dry_run {
+        let mut text = match dry_run {
             true => format!("checked {lines}, and stored nothing"),
             false => format!(
                 "of {lines}: {} in force, {} paused by a changed purpose, {} only in the history, {} already stored, \
@@ -100,7 +103,18 @@ impl Counts {
                 self.erased,
                 self.being_erased
             ),
-        })
+        };
+        if self.skipped > 0 {
+            text += &format!("; --states leaves out {}", self.skipped);
+        }
+        for (place, ended) in &self.removals {
+            let conversations = output::counted(ended.conversations, "conversation");
+            let records = output::counted(ended.records, "other record");
+            text += &format!(
+                "\nthe withdrawal in {place} removes the purpose's data from {conversations}, and {records}"
+            );
+        }
+        output::result(global.output, &json, || text)
     }
 }
 
@@ -112,13 +126,13 @@ struct Sender {
 }
 
 impl Sender {
-    async fn send(&self, lines: &[&Line], validate_only: bool) -> Result<Vec<ImportOutcome>, Failure> {
+    async fn send(&self, lines: &[&Line], validate_only: bool) -> Result<ImportConsentsResponse, Failure> {
         let request = ImportConsentsRequest {
             decisions: lines.iter().map(|line| line.decision.clone()).collect(),
             validate_only,
             ..self.request.clone()
         };
-        let response = self.client.import_consents(request).await.map_err(|error| {
+        self.client.import_consents(request).await.map_err(|error| {
             let named = error.field.as_deref().and_then(|field| {
                 let (position, key) = field.strip_prefix("decisions[")?.split_once("].")?;
                 Some((lines.get(position.parse::<usize>().ok()?)?.place, key.to_owned()))
@@ -129,22 +143,33 @@ impl Sender {
                 }
                 None => error.into(),
             }
-        })?;
-        Ok(response.outcomes().collect())
+        })
     }
 
-    /// Checks the newest line, and one for each combination that the policy must have, so that a mistake stores nothing.
+    /// Checks the newest line of each combination that the policy must have, so that a mistake stores nothing.
     async fn validate(&self, lines: &[Line]) -> Result<(), Failure> {
         let mut seen = BTreeSet::new();
         let different = lines.iter().filter(|line| {
             let it = &line.decision;
-            seen.insert((&it.purpose, &it.notice, it.notice_version))
+            seen.insert((&it.purpose, it.state, &it.notice, it.notice_version))
         });
-        let samples = Vec::from_iter(different.chain(lines.iter().max_by_key(|line| line.time)));
+        let samples = Vec::from_iter(different);
         for batch in samples.chunks(BATCH) {
             self.send(batch, true).await?;
         }
         Ok(())
+    }
+
+    /// Asks what the withdrawals among the lines would end.
+    async fn removals(&self, mut lines: Vec<&Line>) -> Result<Vec<(Place, EndedData)>, Failure> {
+        lines.retain(|line| line.decision.state() != PurposeState::Consented);
+        let mut removals = Vec::new();
+        for batch in lines.chunks(BATCH) {
+            let ended = self.send(batch, true).await?.ended.into_iter();
+            removals.extend(ended.filter_map(|it| Some((batch.get(it.decision as usize)?.place, it))));
+        }
+        removals.sort_by_key(|(place, _)| place.line);
+        Ok(removals)
     }
 
     /// Stops at the first failure. Each person's lines start with the newest, so no superseded consent is in force then.
@@ -152,7 +177,7 @@ impl Sender {
         let bar = output::spinner();
         for (done, batch) in (0..).step_by(BATCH).zip(lines.chunks(BATCH)) {
             bar.set_message(format!("{done} of {} lines", lines.len()));
-            for outcome in self.send(batch, false).await? {
+            for outcome in self.send(batch, false).await?.outcomes() {
                 counts.add(outcome)?;
             }
         }
@@ -161,11 +186,41 @@ impl Sender {
     }
 }
 
+/// Returns each person's newest line for each purpose, given lines with the newest first. It refuses a consent that
+/// would outlive the withdrawal under another spelling, because that is far more often one person than two.
+fn last_words<'a>(lines: &[&'a Line], rule: ReferenceRule) -> Result<Vec<&'a Line>, Failure> {
+    let mut decided = HashSet::new();
+    let mut ended = HashMap::new();
+    let mut last_words = Vec::new();
+    for line in lines {
+        let ImportedDecision { subject, purpose, .. } = &line.decision;
+        let person = match rule {
+            ReferenceRule::Unspecified | ReferenceRule::Exact => subject.clone(),
+            ReferenceRule::Canonical => reference::canonical(subject),
+            ReferenceRule::CaseFolded => reference::folded(subject),
+        };
+        if !decided.insert((person, purpose)) {
+            continue;
+        }
+        let matter = (reference::folded(subject), purpose);
+        if line.decision.state() != PurposeState::Consented {
+            ended.insert(matter, line.place);
+        } else if let Some(place) = ended.get(&matter) {
+            let problem = format!(
+                "differs only in case or invisibly from that in {place}, whose withdrawal would not reach it: use one \
+                 spelling, or two files if they are two people"
+            );
+            return Err(malformed("subject", problem).at(line.place));
+        }
+        last_words.push(*line);
+    }
+    Ok(last_words)
+}
+
 /// Imports the file and prints what became of its lines, even if the import fails.
 pub async fn run(global: &Global, arguments: ConsentImportArgs) -> Result<(), Failure> {
     let settings = Settings::new(ReadOptions {
-        timezone: arguments.timezone,
-        date_order: arguments.date_order,
+        file: arguments.options,
         ..ReadOptions::default()
     });
     let file = {
@@ -173,13 +228,13 @@ pub async fn run(global: &Global, arguments: ConsentImportArgs) -> Result<(), Fa
         let passes = Passes::new(arguments.file, move || {
             Ok(Box::new(Cursor::new(Rc::clone(&bytes))))
         });
-        decisions::read(&passes, settings, &arguments.ignore)?
+        decisions::read(&passes, settings, &arguments.mapping)?
     };
     if file.lines.is_empty() {
-        return Err(Failure::usage("the file has no consent or withdrawal"));
+        return Err(Failure::usage("the file has no consent, withdrawal or objection"));
     }
-    for warning in &file.warnings {
-        output::warn(global.output, warning);
+    for warning in file.warnings.text() {
+        output::warn(global.output, &warning);
     }
     let erased = crate::read_erased(global, &arguments.erased)?;
     let sender = Sender {
@@ -191,22 +246,25 @@ pub async fn run(global: &Global, arguments: ConsentImportArgs) -> Result<(), Fa
         },
     };
     sender.validate(&file.lines).await?;
-    let mut kept = Vec::from_iter(
+    let kept = Vec::from_iter(
         file.lines
             .iter()
             .filter(|line| !erased.has_subject(&line.decision.subject)),
     );
-    // Two spellings may be one person, so the order must hold across all lines.
-    kept.sort_by_key(|line| std::cmp::Reverse((line.time, line.decision.notice.is_empty())));
+    let policy = sender.client.get_processing_policy(Default::default()).await?;
     let mut counts = Counts {
+        skipped: file.skipped,
         erased: (file.lines.len() - kept.len()) as u64,
+        removals: sender
+            .removals(last_words(&kept, policy.reference_rule())?)
+            .await?,
         ..Counts::default()
     };
     let imported = match arguments.dry_run {
         true => Ok(()),
         false => sender.import(&kept, &mut counts).await,
     };
-    counts.print(global, file.lines.len(), arguments.dry_run)?;
+    counts.print(global, file.lines.len() + file.skipped, arguments.dry_run)?;
     if counts.being_erased > 0 {
         let warning = "some people are being erased; if such an erasure is cancelled, import the file again";
         output::warn(global.output, warning);

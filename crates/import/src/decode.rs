@@ -1,108 +1,92 @@
-//! Turns the bytes of an import file into text: gzip, UTF-8, UTF-16, Windows-1252 and lone surrogates.
+//! Turns the bytes of an import file into text.
 
 use std::io::{self, Cursor, Read, Take};
 
-use encoding_rs::{UTF_16BE, UTF_16LE, WINDOWS_1252};
 use encoding_rs_io::DecodeReaderBytesBuilder;
+use eunoe_cli_common::failure::Failure;
 use flate2::read::MultiGzDecoder;
 
 use crate::chat::{Chat, role};
+use crate::input::Passes;
 use crate::place::{Malformed, malformed};
+use crate::settings::Settings;
 
 const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 /// How many times larger than the input the content of an archive may be. Chats reach about 20.
 pub(super) const RATIO_MAX: u64 = 200;
 /// Up to this size, the content of a gzip file may exceed [`RATIO_MAX`].
 const GZIP_FREE_BYTES: u64 = 1024 * 1024 * 1024;
-const UTF8_BOM: &[u8] = "\u{feff}".as_bytes();
 /// Length of `\uXXXX`.
 const ESCAPE_BYTES: usize = 6;
+const REPLACEMENT_ESCAPE: &str = "\\ufffd";
 
-/// The encoding that the start of a file indicates.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Encoding {
-    /// UTF-8 with a byte order mark.
-    Utf8,
-    /// UTF-16, which the reader converts to UTF-8.
-    Utf16,
-    /// UTF-8 or Windows-1252, which is decided for each record.
-    Unmarked,
-}
-
-/// The text of one record.
-#[derive(Default)]
-pub(super) struct Decoded {
-    pub(super) text: String,
-    /// Whether the record was read as Windows-1252.
-    pub(super) is_windows_1252: bool,
-    /// Whether a lone surrogate or an invalid byte was replaced with U+FFFD.
-    pub(super) has_replacements: bool,
-}
-
-impl Decoded {
-    /// Adds more text of the same record.
-    pub(super) fn append(&mut self, more: &Self) {
-        self.text.push_str(&more.text);
-        self.is_windows_1252 |= more.is_windows_1252;
-        self.has_replacements |= more.has_replacements;
+/// Starts a pass that decompresses gzip, and converts to UTF-8 what a byte order mark or `--encoding` names.
+pub(super) fn open(file: &Passes, settings: &Settings) -> Result<Box<dyn Read>, Failure> {
+    let mut rest = file.open()?;
+    let mut head = Vec::new();
+    let start = rest.by_ref().take(GZIP_MAGIC.len() as u64).read_to_end(&mut head);
+    start.map_err(|error| file.failure(&error))?;
+    let is_gzip = head == GZIP_MAGIC;
+    let mut reader: Box<dyn Read> = Box::new(Cursor::new(head).chain(rest));
+    if is_gzip {
+        reader = Box::new(Gzip::new(reader, GZIP_FREE_BYTES));
     }
-
-    /// Refuses the conversation that was read from this text if a reference is damaged, and otherwise warns
-    /// about what was repaired.
-    pub(super) fn verify_for(&self, chat: &mut Chat) -> Result<(), Malformed> {
-        if self.is_windows_1252 {
-            chat.warn("line", "is not UTF-8 and was read as Windows-1252");
-        }
-        if !self.has_replacements {
-            return Ok(());
-        }
-        chat.warn(
-            "line",
-            "has a lone surrogate or an invalid byte, which was replaced with U+FFFD",
-        );
-        let people = chat.people().into_iter().map(|who| (role(who), &who.subject));
-        let pieces = chat.turns.iter().flat_map(|turn| &turn.pieces);
-        let about = pieces
-            .flat_map(|piece| piece.about())
-            .map(|subject| ("about", subject));
-        for (field, reference) in [("id", &chat.external_ref)]
-            .into_iter()
-            .chain(people)
-            .chain(about)
-        {
-            // Replacement could give two people the same reference.
-            if reference.contains(char::REPLACEMENT_CHARACTER) {
-                return Err(malformed(field, "contains a lone surrogate or an invalid byte"));
-            }
-        }
-        Ok(())
-    }
-}
-
-/// Returns a reader that decompresses gzip, converts UTF-16 to UTF-8 and omits the byte order mark.
-pub(super) fn open(mut reader: Box<dyn Read>) -> io::Result<(Box<dyn Read>, Encoding)> {
-    let mut head = read_head(&mut reader)?;
-    if head.starts_with(GZIP_MAGIC) {
-        reader = Box::new(Gzip::new(
-            Box::new(Cursor::new(head).chain(reader)),
-            GZIP_FREE_BYTES,
-        ));
-        head = read_head(&mut reader)?;
-    }
-    if head == UTF8_BOM {
-        return Ok((reader, Encoding::Utf8));
-    }
-    // JSON starts with an ASCII character, so in UTF-16 exactly one of its first two bytes is zero.
-    let utf16 = match head.as_slice() {
-        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => UTF_16LE,
-        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => UTF_16BE,
-        _ => return Ok((Box::new(Cursor::new(head).chain(reader)), Encoding::Unmarked)),
-    };
-    let converted = DecodeReaderBytesBuilder::new()
-        .encoding(Some(utf16))
+    let mut builder = DecodeReaderBytesBuilder::new();
+    builder
+        .encoding(settings.options.file.encoding)
+        .bom_override(true)
         .strip_bom(true)
-        .build(Cursor::new(head).chain(reader));
-    Ok((Box::new(converted), Encoding::Utf16))
+        .utf8_passthru(true);
+    Ok(Box::new(builder.build(reader)))
+}
+
+/// Returns the reason for rejecting a line in an unknown encoding.
+pub(super) fn not_text() -> Malformed {
+    malformed(
+        "line",
+        "is not UTF-8: name the file's encoding, such as --encoding windows-1252 or utf-16le",
+    )
+}
+
+/// A zero byte reveals UTF-16 without a byte order mark.
+pub(super) fn text(bytes: &[u8]) -> Result<&str, Malformed> {
+    str::from_utf8(bytes)
+        .ok()
+        .filter(|text| !text.contains('\0'))
+        .ok_or_else(not_text)
+}
+
+/// Returns a JSON record. JavaScript writes half a surrogate pair when it cuts a text, which no UTF-8 can hold.
+pub(super) fn json(bytes: Vec<u8>) -> Result<String, Malformed> {
+    let mut text = text(&bytes)?.to_owned();
+    replace_lone_surrogates(&mut text);
+    Ok(text)
+}
+
+/// Refuses a conversation with a damaged reference, and warns of other damage in the text that it was read from.
+pub(super) fn check_replacements(source: &str, chat: &mut Chat) -> Result<(), Malformed> {
+    if !source.contains(char::REPLACEMENT_CHARACTER) && !source.contains(REPLACEMENT_ESCAPE) {
+        return Ok(());
+    }
+    chat.warn("line", "has a damaged character, which is stored as U+FFFD");
+    let people = chat.people().into_iter().map(|who| (role(who), &who.subject));
+    let pieces = chat.turns.iter().flat_map(|turn| &turn.pieces);
+    let about = pieces
+        .flat_map(|piece| piece.about())
+        .map(|subject| ("about", subject));
+    let mut references = [("id", &chat.external_ref)]
+        .into_iter()
+        .chain(people)
+        .chain(about);
+    references.try_for_each(|(field, reference)| refuse_replacement(field, reference))
+}
+
+/// Replacement could give two people the same reference.
+pub(super) fn refuse_replacement(field: &str, reference: &str) -> Result<(), Malformed> {
+    match reference.contains(char::REPLACEMENT_CHARACTER) {
+        true => Err(malformed(field, "contains a lone surrogate or an invalid byte")),
+        false => Ok(()),
+    }
 }
 
 /// Decompresses gzip, and fails if the content grows out of proportion.
@@ -140,57 +124,9 @@ pub(super) fn too_compressed() -> String {
     format!("it expands to more than {RATIO_MAX} times its size; if you trust it, unpack it first")
 }
 
-/// Reads the first three bytes, even if a pipe delivers them one at a time.
-fn read_head(reader: &mut dyn Read) -> io::Result<Vec<u8>> {
-    let mut head = Vec::new();
-    reader.take(UTF8_BOM.len() as u64).read_to_end(&mut head)?;
-    Ok(head)
-}
-
-/// Decodes one JSON record. Valid UTF-8 without lone surrogates is never changed.
-pub(super) fn record(bytes: &[u8], encoding: Encoding) -> Decoded {
-    let mut decoded = text(bytes, encoding);
-    let had_surrogates = replace_lone_surrogates(&mut decoded.text);
-    decoded.has_replacements |= had_surrogates;
-    decoded
-}
-
-/// Decodes plain text. Valid UTF-8 is never changed.
-pub(super) fn text(bytes: &[u8], encoding: Encoding) -> Decoded {
-    let (text, is_windows_1252, has_replacements) = match std::str::from_utf8(bytes) {
-        Ok(text) => {
-            let replaced = encoding == Encoding::Utf16 && text.contains(char::REPLACEMENT_CHARACTER);
-            (text.to_owned(), false, replaced)
-        }
-        Err(_) if encoding == Encoding::Unmarked && !is_mostly_utf8(bytes) => (
-            WINDOWS_1252.decode_without_bom_handling(bytes).0.into_owned(),
-            true,
-            false,
-        ),
-        Err(_) => (String::from_utf8_lossy(bytes).into_owned(), false, true),
-    };
-    Decoded {
-        text,
-        is_windows_1252,
-        has_replacements,
-    }
-}
-
-/// Distinguishes damaged UTF-8 from Windows-1252, which rarely forms valid sequences of several bytes.
-fn is_mostly_utf8(bytes: &[u8]) -> bool {
-    let mut valid = 0;
-    let mut invalid = 0;
-    for chunk in bytes.utf8_chunks() {
-        valid += chunk.valid().chars().filter(|c| !c.is_ascii()).count();
-        invalid += usize::from(!chunk.invalid().is_empty());
-    }
-    valid >= invalid
-}
-
-/// Replaces each JSON escape of half a surrogate pair with that of U+FFFD. Returns whether there was one.
-fn replace_lone_surrogates(text: &mut String) -> bool {
+/// Replaces each JSON escape of half a surrogate pair with that of U+FFFD.
+fn replace_lone_surrogates(text: &mut String) {
     let mut from = 0;
-    let mut replaced = false;
     while let Some(rest) = text.as_bytes().get(from..)
         && let Some(offset) = rest.iter().position(|byte| *byte == b'\\')
     {
@@ -198,15 +134,13 @@ fn replace_lone_surrogates(text: &mut String) -> bool {
         from = match (escaped_unit(text, at), escaped_unit(text, at + ESCAPE_BYTES)) {
             (Some(0xd800..=0xdbff), Some(0xdc00..=0xdfff)) => at + 2 * ESCAPE_BYTES,
             (Some(0xd800..=0xdfff), _) => {
-                text.replace_range(at..at + ESCAPE_BYTES, "\\ufffd");
-                replaced = true;
+                text.replace_range(at..at + ESCAPE_BYTES, REPLACEMENT_ESCAPE);
                 at + ESCAPE_BYTES
             }
             // Also skip the escaped character, which may be a backslash.
             _ => at + 2,
         };
     }
-    replaced
 }
 
 fn escaped_unit(text: &str, at: usize) -> Option<u16> {
@@ -225,20 +159,8 @@ mod tests {
             (r"\ude00\ud83d\ud83d\ude00", r"\ufffd\ufffd\ud83d\ude00"),
             (r"\\ud83d \u00e9 \é \", r"\\ud83d \u00e9 \é \"),
         ] {
-            let decoded = record(text.as_bytes(), Encoding::Unmarked);
-            assert_eq!(decoded.text, expected);
-            assert_eq!(decoded.has_replacements, text != expected);
+            assert_eq!(json(text.into()).unwrap(), expected);
         }
-    }
-
-    #[test]
-    fn damaged_utf8_is_not_read_as_windows_1252() {
-        assert_eq!(
-            record(b"K\xc3\xb6ln \xf0\x9f", Encoding::Unmarked).text,
-            "Köln \u{fffd}"
-        );
-        assert_eq!(record(b"K\xf6ln", Encoding::Unmarked).text, "Köln");
-        assert_eq!(record(b"K\xf6ln", Encoding::Utf8).text, "K\u{fffd}ln");
     }
 
     #[test]

@@ -14,7 +14,7 @@ use eunoe_types::{limits, text_file};
 use serde_json::{Deserializer, Value};
 
 use crate::chat::{Chat, DEFAULT_AGENT, DEFAULT_BOT, Piece};
-use crate::decode::{self, Encoding};
+
 use crate::formats;
 use crate::warnings::fingerprint;
 
@@ -237,24 +237,11 @@ fn starts_json(text: &str) -> bool {
     inner.is_some_and(|inner| inner.trim_start().starts_with(['"', '{']))
 }
 
-/// Decodes a file in any encoding that an import accepts.
 fn text_of(bytes: &[u8]) -> Result<String, String> {
     if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(format!("it is longer than {FILE_BYTES_MAX} bytes"));
     }
-    let mut text = String::new();
-    for (index, line) in text_file::normalize(bytes)
-        .split(|byte| *byte == b'\n')
-        .enumerate()
-    {
-        let decoded = decode::record(line, Encoding::Unmarked);
-        if decoded.has_replacements || decoded.text.contains('\0') {
-            return Err(format!("line {} is not text", index + 1));
-        }
-        text.push_str(&decoded.text);
-        text.push('\n');
-    }
-    Ok(text)
+    text_file::decode(bytes).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]
@@ -277,8 +264,10 @@ mod tests {
         let text = "Zoë \r\n\r\n\"t-1\"\r\n{0A-1B}";
         for saved in [
             format!("\u{feff}{text}").into_bytes(),
-            text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-            encoding_rs::WINDOWS_1252.encode(text).0.into_owned(),
+            format!("\u{feff}{text}")
+                .encode_utf16()
+                .flat_map(u16::to_le_bytes)
+                .collect(),
         ] {
             let erased = read(saved).unwrap();
             assert!(erased.has_subject("zoe\u{308}") && erased.has_subject("{0a-1b}"));
@@ -286,6 +275,12 @@ mod tests {
             assert!(!erased.has_subject("zoe") && !erased.has_columns());
         }
         assert!(read("zoe;2026-01-05").unwrap().has_columns());
+        assert!(
+            read(b"a\nZo\xeb")
+                .err()
+                .unwrap()
+                .starts_with("line 2 is not UTF-8")
+        );
     }
 
     #[test]

@@ -4,6 +4,7 @@ use eunoe_client::policy_types::Retention;
 use eunoe_types::limits::RETENTION_DAYS_DEFAULT;
 
 use crate::chat::{Chat, Millis};
+use crate::place::{Malformed, malformed};
 
 const DAY_MILLIS: Millis = 24 * 3_600 * 1_000;
 
@@ -12,6 +13,8 @@ const DAY_MILLIS: Millis = 24 * 3_600 * 1_000;
 pub(super) struct Rule {
     message_days: u32,
     closed_days: Option<u32>,
+    /// Whether someone has set it.
+    is_chosen: bool,
 }
 
 /// What a rule removed from a conversation.
@@ -27,6 +30,7 @@ impl Rule {
     pub(super) const DEFAULT: Self = Self {
         message_days: RETENTION_DAYS_DEFAULT,
         closed_days: Some(RETENTION_DAYS_DEFAULT),
+        is_chosen: false,
     };
 
     /// Finds the rule of a class. An empty name is the default class.
@@ -40,8 +44,27 @@ impl Rule {
             _ => Self {
                 message_days: retention.message_days,
                 closed_days: retention.closed_days,
+                is_chosen: true,
             },
         })
+    }
+
+    /// Refuses a conversation that would lose something to a period that nobody chose.
+    pub(super) fn refuse_default_loss(self, mut chat: Chat, now: Millis) -> Result<(), Malformed> {
+        if self.is_chosen
+            || self.apply(&mut chat, now)
+                == (Expired {
+                    messages: 0,
+                    is_whole: false,
+                })
+        {
+            return Ok(());
+        }
+        let problem = format!(
+            "is more than {RETENTION_DAYS_DEFAULT} days ago, and would be left out because its class has no retention \
+             rule: let a dpo set one with `eunoe retention put`"
+        );
+        Err(malformed("time", problem))
     }
 
     /// Removes the expired turns.
@@ -73,6 +96,7 @@ mod tests {
         let rule = Rule {
             message_days: 2,
             closed_days: Some(1),
+            is_chosen: true,
         };
         for (is_closed, now, messages, is_whole) in [
             (false, 3 * DAY_MILLIS - 1, 0, false),

@@ -3,7 +3,7 @@
 use std::io;
 
 use crate::chat::Chat;
-use crate::decode::Decoded;
+use crate::decode;
 use crate::place::{Malformed, Place};
 use crate::settings::Settings;
 use crate::times::Hint;
@@ -12,7 +12,7 @@ use crate::times::Hint;
 pub(super) struct Fragment {
     pub(super) place: Place,
     /// The record's text, which no option changes.
-    pub(super) source: Decoded,
+    pub(super) source: String,
     /// The conversation's reference, if it can be read. A malformed record may have one too.
     pub(super) external_ref: Option<String>,
     /// What the record's date reveals about the date order.
@@ -31,7 +31,7 @@ impl Fragment {
     /// Lets `fill` describe the conversation, if its reference could be read.
     pub(super) fn new(
         place: Place,
-        source: Decoded,
+        source: String,
         external_ref: Result<String, Malformed>,
         fill: impl FnOnce(&mut Chat) -> Result<(), Malformed>,
     ) -> Self {
@@ -42,7 +42,7 @@ impl Fragment {
             chat: external_ref.and_then(|external_ref| {
                 let mut chat = Chat::new(place, external_ref);
                 fill(&mut chat)?;
-                source.verify_for(&mut chat)?;
+                decode::check_replacements(&source, &mut chat)?;
                 Ok(chat)
             }),
             source,
@@ -60,7 +60,7 @@ impl Fragment {
     }
 
     /// Creates a record that belongs to no known conversation.
-    pub(super) fn rejected(place: Place, source: Decoded, reason: Malformed) -> Self {
+    pub(super) fn rejected(place: Place, source: String, reason: Malformed) -> Self {
         Self::new(place, source, Err(reason), |_| Ok(()))
     }
 }

@@ -1,7 +1,5 @@
 //! Fuzzing entry points for import files.
 
-use std::cmp::Reverse;
-
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::output::Output;
 use eunoe_types::fuzzing::{Bytes, text};
@@ -20,7 +18,7 @@ use crate::times::{self, DateOrder};
 /// empty. Returns whether every line was valid.
 pub fn is_good(file: &Bytes, format: &str) -> bool {
     let passes = Passes::of_bytes(file.to_vec());
-    let settings = Settings::new(ReadOptions {
+    let settings = Settings::in_utc(ReadOptions {
         format: <Format as clap::ValueEnum>::from_str(format, false).ok(),
         ..ReadOptions::default()
     });
@@ -54,25 +52,19 @@ fn check(chat: &Chat) {
 
 /// Reads a file of consents. An import relies on each person's newest decision for a purpose coming first.
 pub fn is_consents(file: &Bytes) -> bool {
-    let settings = Settings::new(ReadOptions::default());
-    let Ok(read) = decisions::read(&Passes::of_bytes(file.to_vec()), settings, &[]) else {
+    let settings = Settings::in_utc(ReadOptions::default());
+    let Ok(read) = decisions::read(&Passes::of_bytes(file.to_vec()), settings, &Default::default()) else {
         return false;
     };
-    let order = read.lines.iter().map(|line| {
-        let decision = &line.decision;
-        (&decision.subject, &decision.purpose, Reverse(line.time))
-    });
-    assert!(order.is_sorted());
+    assert!(read.lines.iter().rev().is_sorted_by_key(|line| line.time));
     true
 }
 
 /// Reads a time in a zone that changes its clocks.
 pub fn is_time(bytes: &Bytes) -> bool {
-    let settings = Settings::new(ReadOptions {
-        timezone: times::zone("Europe/Berlin").ok(),
-        date_order: Some(DateOrder::Dmy),
-        ..ReadOptions::default()
-    });
+    let mut settings = Settings::new(ReadOptions::default());
+    settings.calendar.zone = times::zone("Europe/Berlin").ok();
+    settings.calendar.order = Some(DateOrder::Dmy);
     let mut chat = Chat::new(Place::line(1), String::new());
     text(bytes).is_ok_and(|text| settings.calendar.read(text, "time", &mut chat).is_ok())
 }

@@ -121,7 +121,7 @@ impl Index {
     }
 
     fn add(&mut self, fragment: &Fragment, ordinal: u64) {
-        self.digest.add(&fragment.source.text);
+        self.digest.add(&fragment.source);
         self.hints.add(fragment.hint, fragment.place);
         if let Some(external_ref) = &fragment.external_ref {
             let extent = self.extents.entry(fingerprint(external_ref)).or_insert(Extent {
@@ -131,7 +131,7 @@ impl Index {
                 is_done: false,
             });
             extent.last = ordinal;
-            extent.bytes += fragment.source.text.len() + FRAGMENT_OVERHEAD_BYTES;
+            extent.bytes += fragment.source.len() + FRAGMENT_OVERHEAD_BYTES;
             extent.is_done |= fragment.chat.is_err();
         }
     }
@@ -185,6 +185,8 @@ fn merge(chat: &mut Chat, mut later: Chat) {
     }
     chat.is_deleted |= later.is_deleted;
     chat.deleted_keys.extend(later.deleted_keys);
+    chat.pages.extend(later.pages);
+    chat.pages_total = chat.pages_total.max(later.pages_total);
     chat.turns.extend(later.turns);
     chat.warnings.extend(later.warnings);
     chat.unknown_keys.merge(&later.unknown_keys);
@@ -213,6 +215,12 @@ fn completed(
             .sort_by_key(|turn| (id(&turn.key), turn.key.ends_with("-answer")));
     }
     chat.turns.sort_by_key(|turn| turn.time);
+    if (chat.pages.len() as u64) < chat.pages_total {
+        chat.warn(
+            "conversation_parts",
+            "is incomplete, because the input lacks some of its pages",
+        );
+    }
     chat.origin = origin;
     chat.file = Some(file);
     let place = chat.place;

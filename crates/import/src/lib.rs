@@ -38,7 +38,8 @@ use clap::Args;
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::options::{Global, seconds};
 use eunoe_cli_common::{context, output};
-use eunoe_client::Client;
+use eunoe_client::policy_types::Retention;
+use eunoe_client::{Client, ErrorCode};
 
 use erased::Erased;
 use opening::Opener;
@@ -62,7 +63,7 @@ pub async fn run(global: &Global, arguments: ImportArgs) -> Result<(), Failure> 
         ..Settings::new(arguments.read)
     };
     let now = settings.calendar.now;
-    let source = Source::open(&arguments.file, settings)?;
+    let mut source = Source::open(&arguments.file, settings)?;
     let client = match context {
         Some(mut context) => {
             context.timeouts.call = arguments.timeout;
@@ -70,6 +71,11 @@ pub async fn run(global: &Global, arguments: ImportArgs) -> Result<(), Failure> 
         }
         None => None,
     };
+    let mut retentions = Vec::new();
+    if let Some(client) = &client {
+        retentions = read_retentions(client).await?;
+        source.retentions = Some(retentions.clone());
+    }
     let erased = read_erased(global, &arguments.erased)?;
     let bar = output::progress_bar(0);
     let tally = Arc::new(Tally::new(arguments.skip_bad, global.output, bar.clone()));
@@ -95,14 +101,20 @@ pub async fn run(global: &Global, arguments: ImportArgs) -> Result<(), Failure> 
         .map_err(|error| Failure::io("start reading the file", &error))?;
     let (stored, preview) = match &client {
         Some(client) => {
-            let mut opener = Opener::new(client.clone(), global.purpose.clone(), Arc::clone(&tally), now);
+            let mut opener = Opener::new(
+                client.clone(),
+                global.purpose.clone(),
+                Arc::clone(&tally),
+                retentions,
+                now,
+            );
             opener.omits_erased = !arguments.erased.is_empty();
             let pipeline = Pipeline::new(client.clone(), opener, Arc::clone(&tally));
             (pipeline.run(lines).await, None)
         }
         None => (Ok(()), Some(Preview::of(lines, &tally, now).await)),
     };
-    // All lines before a malformed one are fully imported before its error is returned.
+
     let imported = match stored {
         Ok(()) => reading
             .await
@@ -125,6 +137,14 @@ pub async fn run(global: &Global, arguments: ImportArgs) -> Result<(), Failure> 
         started.elapsed().as_secs_f64(),
     );
     imported.and(printed)
+}
+
+async fn read_retentions(client: &Client) -> Result<Vec<Retention>, Failure> {
+    match client.policies().retentions().await {
+        // The first conversation creates the tenant.
+        Err(error) if error.code == ErrorCode::NotFound => Ok(Vec::new()),
+        listed => Ok(listed?),
+    }
 }
 
 fn read_erased(global: &Global, paths: &[PathBuf]) -> Result<Erased, Failure> {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use eunoe_cli_common::encoding::hex;
 use eunoe_cli_common::failure::Failure;
-use eunoe_client::ErrorCode;
+
 use eunoe_client::policy_types::Retention;
 use eunoe_client::types::{
     AttachmentHeader, Conversation, ConversationState, CreateConversationRequest, MessageInput, Part,
@@ -14,7 +14,7 @@ use eunoe_client::types::{
 };
 use eunoe_client::{Client, ClientError, input};
 use sha2::{Digest as _, Sha256};
-use tokio::sync::{OnceCell, Semaphore};
+use tokio::sync::Semaphore;
 
 use crate::batch::{ALREADY_EXPIRED, CreatedChat, Pending, SAME_START, joined};
 use crate::chat::{Attachment, Chat, Content, Desk, Millis, Piece, Turn};
@@ -40,22 +40,27 @@ pub(super) struct Opener {
     purpose: String,
     tally: Arc<Tally>,
     now: Millis,
-    /// Read when the first conversation needs them.
-    retentions: OnceCell<Vec<Retention>>,
+    retentions: Vec<Retention>,
     uploads: Semaphore,
     /// Whether `--erased` was given.
     pub(super) omits_erased: bool,
 }
 
 impl Opener {
-    pub(super) fn new(client: Client, purpose: String, tally: Arc<Tally>, now: Millis) -> Self {
+    pub(super) fn new(
+        client: Client,
+        purpose: String,
+        tally: Arc<Tally>,
+        retentions: Vec<Retention>,
+        now: Millis,
+    ) -> Self {
         Self {
             creator: Creator::start(client.clone()),
             client,
             purpose,
             tally,
             now,
-            retentions: OnceCell::new(),
+            retentions,
             uploads: Semaphore::new(UPLOADS_MAX),
             omits_erased: false,
         }
@@ -65,7 +70,7 @@ impl Opener {
     pub(super) async fn open(&self, mut chat: Chat) -> Result<Option<CreatedChat>, Failure> {
         let place = chat.place;
         let turns_in_file = chat.turns.last().map_or(0, |turn| turn.number) as u64;
-        if self.has_expired(&mut chat).await? {
+        if self.has_expired(&mut chat)? {
             return Ok(None);
         }
         let Some((conversation, is_new)) = self.create(&chat).await? else {
@@ -112,19 +117,8 @@ impl Opener {
     }
 
     /// Removes and counts the expired turns, and returns whether nothing is left to store.
-    async fn has_expired(&self, chat: &mut Chat) -> Result<bool, Failure> {
-        if !chat.has_times() && chat.retention_class.is_empty() {
-            return Ok(false);
-        }
-        let list = || async {
-            match self.client.policies().retentions().await {
-                // The first conversation creates the tenant.
-                Err(error) if error.code == ErrorCode::NotFound => Ok(Vec::new()),
-                listed => listed,
-            }
-        };
-        let retentions = Box::pin(self.retentions.get_or_try_init(list)).await?;
-        let Some(rule) = Rule::of(retentions, &chat.retention_class) else {
+    fn has_expired(&self, chat: &mut Chat) -> Result<bool, Failure> {
+        let Some(rule) = Rule::of(&self.retentions, &chat.retention_class) else {
             let problem = "is not a class of the tenant: create it with `eunoe retention put`";
             return Err(malformed("retention_class", problem).at(chat.place));
         };

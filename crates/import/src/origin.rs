@@ -22,13 +22,11 @@ impl FileDigest {
     /// Reads a whole file and returns its digest.
     pub(super) fn of(passes: &Passes, settings: &Settings) -> Result<[u8; 32], Failure> {
         let unreadable = |error: io::Error| passes.failure(&error);
-        let (reader, encoding) = decode::open(passes.open()?).map_err(unreadable)?;
-        let mut records = Records::new(reader);
+        let mut records = Records::new(decode::open(passes, settings)?);
         let mut digest = Self::default();
         while let Some((place, record)) = records.next().map_err(unreadable)? {
             refuse_oversized(place.in_file(passes.name), &record, settings)?;
-            let decoded = record.map(|bytes| decode::record(&bytes, encoding));
-            digest.add(decoded.as_ref().map_or("", |decoded| decoded.text.as_str()));
+            digest.add(&record.and_then(decode::json).unwrap_or_default());
         }
         Ok(digest.finish())
     }
@@ -92,8 +90,10 @@ mod tests {
                 format!("\u{feff}{text}\n\n").into_bytes(),
                 text.replace('\n', "\r\n").into_bytes(),
                 text.replace('\n', "\r").into_bytes(),
-                text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-                encoding_rs::WINDOWS_1252.encode(text).0.into_owned(),
+                format!("\u{feff}{text}")
+                    .encode_utf16()
+                    .flat_map(u16::to_le_bytes)
+                    .collect(),
             ] {
                 assert_eq!(digest(saved), digest(text));
             }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use encoding_rs::Encoding;
 use eunoe_types::limits;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -32,6 +33,35 @@ pub(super) enum Column {
     Private,
 }
 
+/// What the quotation marks in a CSV file are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(super) enum Quotes {
+    /// They enclose cells, even ones whose lines look like rows
+    Csv,
+    /// They are part of the text, and each line is a row
+    Text,
+}
+
+/// The options that describe a file of conversations or of consents.
+#[derive(Args, Clone, Default)]
+pub(super) struct FileOptions {
+    /// Keys or columns to leave out, separated by commas. Any other unknown one makes its line malformed
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    pub(super) ignore: Vec<String>,
+    /// The time zone of times that have no offset, such as Europe/Berlin or UTC
+    #[arg(long, value_name = "ZONE", value_parser = times::zone)]
+    pub(super) timezone: Option<TimeZone>,
+    /// The order of day, month and year in dates such as 03/04/25 [default: what the file's dates allow]
+    #[arg(long, value_enum, value_name = "ORDER")]
+    pub(super) date_order: Option<DateOrder>,
+    /// The encoding of a file without a byte order mark, such as windows-1252 or utf-16le [default: utf-8]
+    #[arg(long, value_name = "NAME", value_parser = encoding)]
+    pub(super) encoding: Option<&'static Encoding>,
+    /// What the quotation marks in a CSV file are [default: they enclose cells, and doubtful ones stop the import]
+    #[arg(long, value_enum)]
+    pub(super) quotes: Option<Quotes>,
+}
+
 /// The options of `eunoe import` that describe the file.
 #[derive(Args, Clone, Default)]
 pub(super) struct ReadOptions {
@@ -42,12 +72,8 @@ pub(super) struct ReadOptions {
     /// conversation=Ticket,text=Comment
     #[arg(long, value_name = "COLUMN=NAME", value_delimiter = ',', value_parser = column)]
     pub(super) columns: Vec<(Column, String)>,
-    /// The time zone of times that have no offset, such as Europe/Berlin [default: UTC, with a warning]
-    #[arg(long, value_name = "ZONE", value_parser = times::zone)]
-    pub(super) timezone: Option<TimeZone>,
-    /// The order of day, month and year in dates such as 03/04/25 [default: what the file's dates allow]
-    #[arg(long, value_enum, value_name = "ORDER")]
-    pub(super) date_order: Option<DateOrder>,
+    #[command(flatten)]
+    pub(super) file: FileOptions,
     /// An author who is an agent, in a WhatsApp chat or a CSV file without roles; may be repeated
     #[arg(long = "agent", value_name = "NAME")]
     pub(super) agents: Vec<String>,
@@ -75,8 +101,8 @@ impl Settings {
     pub(super) fn new(options: ReadOptions) -> Self {
         Self {
             calendar: Calendar {
-                zone: options.timezone.clone(),
-                order: options.date_order,
+                zone: options.file.timezone.clone(),
+                order: options.file.date_order,
                 now: Timestamp::now().as_millisecond(),
             },
             options,
@@ -86,11 +112,28 @@ impl Settings {
     }
 }
 
+#[cfg(any(test, feature = "fuzzing"))]
+impl Settings {
+    pub(super) fn in_utc(mut options: ReadOptions) -> Self {
+        options.file.timezone = Some(TimeZone::UTC);
+        Self::new(options)
+    }
+}
+
+fn encoding(name: &str) -> Result<&'static Encoding, &'static str> {
+    Encoding::for_label_no_replacement(name.as_bytes())
+        .ok_or("expected an encoding such as windows-1252 or utf-16le")
+}
+
+/// Splits `NAME=VALUE`, and returns the name in lower case.
+pub(super) fn pair(text: &str) -> Option<(String, String)> {
+    let (name, value) = text.split_once('=')?;
+    Some((name.trim().to_lowercase(), value.trim().to_owned()))
+}
+
 fn column(text: &str) -> Result<(Column, String), String> {
-    let pair = text.split_once('=').and_then(|(column, name)| {
-        let column = <Column as clap::ValueEnum>::from_str(column.trim(), true).ok()?;
-        Some((column, name.trim().to_owned()))
-    });
+    let pair =
+        pair(text).and_then(|(column, name)| Some((clap::ValueEnum::from_str(&column, false).ok()?, name)));
     pair.ok_or_else(|| {
         "expected conversation, time, date, from, author, text or private, then = and a name".to_owned()
     })

@@ -8,12 +8,14 @@ use std::path::{Path, PathBuf};
 
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::output::Output;
+use eunoe_client::policy_types::Retention;
 use indicatif::ProgressBar;
 use tokio::sync::mpsc::Sender;
 
 use crate::chat::{Chat, Problem, is_visitor};
-use crate::decode::{self, Decoded, Encoding};
+use crate::decode;
 use crate::erased::Erased;
+use crate::expiry::Rule;
 use crate::formats::{self, Media, Selection};
 use crate::groups::{self, HELD_BYTES_MAX, Visitor};
 use crate::input::{self, Input, Passes, SPOOL_BYTES_MAX};
@@ -30,6 +32,8 @@ pub(super) struct Source {
     /// `None` for standard input.
     file: Option<File>,
     settings: Settings,
+    /// The tenant's rules. A dry run does not know them.
+    pub(super) retentions: Option<Vec<Retention>>,
 }
 
 impl Source {
@@ -40,18 +44,19 @@ impl Source {
                 path: "standard input".into(),
                 file: None,
                 settings,
+                retentions: None,
             });
         }
         Ok(Self {
             path: path.to_owned(),
             file: Some(File::open(path).map_err(|error| Failure::file("open", path, &error))?),
             settings,
+            retentions: None,
         })
     }
 
-    /// Reads the whole input for its digest, and then sends the first `limit` conversations to `sender`, in
-    /// order and without the erased ones. Stops at the first malformed line unless those are skipped. If the
-    /// receiver closes, returns `Ok`, because the receiver has the cause.
+    /// Checks the input, and then sends the first `limit` conversations to `sender`, in order and without the erased
+    /// ones. If the receiver closes, returns `Ok`, because the receiver has the cause.
     pub(super) fn feed(
         self,
         sender: &Sender<Chat>,
@@ -61,15 +66,9 @@ impl Source {
         bar: &ProgressBar,
     ) -> Result<(), Failure> {
         let selection = self.select(bar)?;
+        tally.set_format(selection.format);
+        self.check(&selection, limit, &mut erased)?;
         let mut taken = 0;
-        if selection.format == Format::Native && erased.has_subjects() {
-            // Any line may have the link of an earlier line's visitor. The second pass reports the errors.
-            let unused = Tally::new(false, Output::Text, ProgressBar::hidden());
-            read(&selection, &self.settings, &unused, &mut |next| {
-                next.iter().for_each(|chat| erased.add_visitors(chat));
-                Ok(true)
-            })?;
-        }
         read(&selection, &self.settings, tally, &mut |next| {
             if taken == limit {
                 return Ok(false);
@@ -92,6 +91,33 @@ impl Source {
             tally.warnings().add_for_option("file", "has no conversation");
         }
         Ok(())
+    }
+
+    /// Refuses the input before anything is stored, so that a corrected file meets no half of the wrong one. It also
+    /// finds the visitors of erased people, because any line may have the link of an earlier line's visitor.
+    fn check(&self, selection: &Selection, mut limit: u64, erased: &mut Erased) -> Result<(), Failure> {
+        let unused = Tally::new(false, Output::Text, ProgressBar::hidden());
+        read(selection, &self.settings, &unused, &mut |next| {
+            next.iter().for_each(|chat| erased.add_visitors(chat));
+            match next {
+                _ if limit == 0 => {}
+                Err(_) if self.settings.skips_bad => {}
+                Err(failure) => return Err(failure),
+                Ok(chat) => {
+                    limit -= 1;
+                    let place = chat.place;
+                    if let Some(rule) = self
+                        .retentions
+                        .as_ref()
+                        .and_then(|it| Rule::of(it, &chat.retention_class))
+                    {
+                        rule.refuse_default_loss(chat, self.settings.calendar.now)
+                            .map_err(|reason| reason.at(place))?;
+                    }
+                }
+            }
+            Ok(limit > 0 || erased.has_subjects())
+        })
     }
 
     fn select(&self, bar: &ProgressBar) -> Result<Selection, Failure> {
@@ -140,7 +166,6 @@ pub(super) fn read(
     tally: &Tally,
     visit: &mut Visitor<'_>,
 ) -> Result<(), Failure> {
-    tally.set_format(selection.format);
     let media = Media::new(&selection.others);
     read_files(selection, &media, settings, tally, visit)?;
     for member in media.unused() {
@@ -197,7 +222,7 @@ fn read_files(
             directory: file.directory.clone(),
             ..settings.clone()
         };
-        let mut chats = Chats::new(file, digest, &mut first_places)?;
+        let mut chats = Chats::new(file, digest, &mut first_places, &settings)?;
         while let Some(next) = chats.next(&settings).map_err(|error| file.failure(&error))? {
             if !visit(next)? {
                 return Ok(());
@@ -216,7 +241,6 @@ fn lacks_the_agents(chat: &Chat, settings: &Settings) -> bool {
 struct Chats<'a> {
     name: Option<&'static str>,
     records: Records,
-    encoding: Encoding,
     /// Maps the digest of each reference to its place. Two conversations with the same reference would be
     /// merged.
     first_places: &'a mut HashMap<[u8; 16], Place>,
@@ -227,17 +251,15 @@ struct Chats<'a> {
 }
 
 impl<'a> Chats<'a> {
-    /// Detects the compression and the encoding.
     fn new(
         file: &Passes,
         file_digest: [u8; 32],
         first_places: &'a mut HashMap<[u8; 16], Place>,
+        settings: &Settings,
     ) -> Result<Self, Failure> {
-        let (reader, encoding) = decode::open(file.open()?).map_err(|error| file.failure(&error))?;
         Ok(Self {
             name: file.name,
-            records: Records::new(reader),
-            encoding,
+            records: Records::new(decode::open(file, settings)?),
             first_places,
             file_digest,
             read: FileDigest::default(),
@@ -253,9 +275,8 @@ impl<'a> Chats<'a> {
             return Ok(None);
         };
         let place = place.in_file(self.name);
-        let decoded = record.map(|bytes| decode::record(&bytes, self.encoding));
-        self.read
-            .add(decoded.as_ref().map_or("", |decoded| decoded.text.as_str()));
+        let decoded = record.and_then(decode::json);
+        self.read.add(decoded.as_deref().unwrap_or_default());
         let chat = decoded.and_then(|decoded| {
             let mut chat = self.parse(place, &decoded, settings)?;
             chat.origin = self.read.origin(&self.file_digest);
@@ -265,9 +286,9 @@ impl<'a> Chats<'a> {
         Ok(Some(chat.map_err(|malformed| malformed.at(place))))
     }
 
-    fn parse(&mut self, place: Place, decoded: &Decoded, settings: &Settings) -> Result<Chat, Malformed> {
-        let mut chat = formats::parse_native(place, &decoded.text, settings)?;
-        decoded.verify_for(&mut chat)?;
+    fn parse(&mut self, place: Place, text: &str, settings: &Settings) -> Result<Chat, Malformed> {
+        let mut chat = formats::parse_native(place, text, settings)?;
+        decode::check_replacements(text, &mut chat)?;
         match self.first_places.entry(fingerprint(&chat.external_ref)) {
             Entry::Vacant(entry) => {
                 entry.insert(place);
@@ -300,7 +321,11 @@ mod tests {
         std::fs::write(&path, content).unwrap();
         let (sender, mut receiver) = tokio::sync::mpsc::channel(100);
         let tally = Tally::new(skip_bad, Output::Text, ProgressBar::hidden());
-        let source = Source::open(&path, Settings::new(ReadOptions::default())).unwrap();
+        let settings = Settings {
+            skips_bad: skip_bad,
+            ..Settings::new(ReadOptions::default())
+        };
+        let source = Source::open(&path, settings).unwrap();
         let fed = source.feed(&sender, limit, Erased::default(), &tally, &ProgressBar::hidden());
         let mut references = Vec::new();
         while let Ok(chat) = receiver.try_recv() {
@@ -330,16 +355,24 @@ mod tests {
     }
 
     #[test]
-    fn encodings_are_detected() {
-        let text = format!("{}{}", line("ü€"), line("b"));
-        for text in [format!("\u{feff}{text}"), text] {
-            let little: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
-            let big: Vec<u8> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
-            for content in [text.into_bytes(), little, big] {
-                assert_eq!(ids(&content), "1:ü€ 2:b");
-            }
+    fn an_encoding_needs_a_mark_or_the_option() {
+        let text = format!("\u{feff}{}{}", line("ü€"), line("b"));
+        let little: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let big: Vec<u8> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
+        for content in [text.as_bytes(), &little, &big] {
+            assert_eq!(ids(content), "1:ü€ 2:b");
         }
-        assert_eq!(ids(b"{\"id\":\"\xfc\x80\",\"turns\":[]}"), "1:ü€");
+        for unmarked in [
+            &b"{\"id\":\"\xfc\x80\",\"turns\":[]}"[..],
+            &little[2..],
+            &big[2..],
+        ] {
+            let refusal = feed(unmarked, false, 9).1.unwrap_err();
+            assert!(
+                refusal.starts_with("line 1: ") && refusal.contains("--encoding"),
+                "{refusal}"
+            );
+        }
         let joined = format!("\u{feff}{}\u{feff}{}", line("a"), line("b"));
         assert_eq!(ids(joined.as_bytes()), "1:a 2:b");
     }
@@ -367,7 +400,7 @@ mod tests {
         let (_, fed, _) = feed(br#"[{"id":1,"turns":[]},{"id":2}]"#, false, 9);
         assert_eq!(fed.unwrap_err(), "line 1: [1].turns: is missing");
         let (references, fed, _) = feed(br#"[{"id":1,"turns":[]},"#, false, 9);
-        assert_eq!(references, ["1:1"]);
+        assert!(references.is_empty());
         assert_eq!(fed.unwrap_err(), "line 1: line: the file ends inside the array");
     }
 
@@ -381,10 +414,10 @@ mod tests {
     }
 
     #[test]
-    fn reading_stops_at_the_first_malformed_line() {
+    fn a_malformed_line_stops_the_import_before_anything_is_sent() {
         let text = format!("{}{{\"id\":\"b\"}}\n{}", line("a"), line("c"));
         let (references, fed, skipped) = feed(text.as_bytes(), false, 9);
-        assert_eq!(references, ["1:a"]);
+        assert!(references.is_empty());
         assert_eq!(fed.unwrap_err(), "line 2: turns: is missing");
         assert_eq!(skipped, 0);
     }
@@ -418,7 +451,8 @@ mod tests {
         let settings = Settings::new(ReadOptions::default());
         let digest = FileDigest::of(&Passes::of_bytes(line("a")), &settings).unwrap();
         let mut first_places = HashMap::new();
-        let mut chats = Chats::new(&Passes::of_bytes(line("b")), digest, &mut first_places).unwrap();
+        let mut chats =
+            Chats::new(&Passes::of_bytes(line("b")), digest, &mut first_places, &settings).unwrap();
         assert!(chats.next(&settings).unwrap().is_some());
         let error = chats.next(&settings).err().unwrap();
         assert_eq!(error.to_string(), "the file changed during the import");

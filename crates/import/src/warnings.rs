@@ -1,4 +1,4 @@
-//! Collects what the user should know about accepted lines: unknown keys, repaired text and references that
+//! Collects what the user should know about accepted lines: ignored keys, damaged text and references that
 //! are easy to confuse. A warning names lines and a field, never a value.
 
 use std::collections::{BTreeMap, HashMap};
@@ -60,10 +60,8 @@ impl Warnings {
         &self.unknown_keys
     }
 
-    /// Returns one line per warning and unknown key.
+    /// Returns one line per warning.
     pub(super) fn text(&self) -> Vec<String> {
-        let keys = self.unknown_keys.counts().iter();
-        let keys = keys.map(|(name, count)| format!("unknown key {name} is not stored (count: {count})"));
         let found = self.found.iter().map(|((field, problem), found)| {
             let problem = message(problem);
             if found.first.is_empty() {
@@ -76,7 +74,7 @@ impl Warnings {
                 places.join(", ")
             )
         });
-        keys.chain(found).collect()
+        found.collect()
     }
 
     /// Returns the warnings, without the unknown keys, as a list.

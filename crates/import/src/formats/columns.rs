@@ -1,34 +1,29 @@
 //! Finds the columns of a CSV file by the names in its header.
 
 use crate::keys::simplified;
-use crate::settings::Column;
 
-/// The names that need no `--columns`, without case or punctuation. An earlier name takes precedence.
-const NAMES: [(Column, &[&str]); 7] = [
-    (
-        Column::Conversation,
-        &["conversation", "conversationid", "chatid", "ticketid", "ticket"],
-    ),
-    (Column::Time, &["time", "timestamp", "datetime", "createdat"]),
-    (Column::Date, &["date"]),
-    (Column::From, &["from", "role"]),
-    (Column::Author, &["author", "sender"]),
-    (Column::Text, &["text", "message", "body", "content"]),
-    (Column::Private, &["private", "isprivate", "internal"]),
-];
-
-/// A header, and the meaning of its cells.
-pub(super) struct Columns {
-    pub(super) names: Vec<String>,
-    pub(super) meanings: Vec<Option<Column>>,
+/// The names of a format's columns.
+pub(super) struct Names<'a, K> {
+    /// Those that need no `--columns`, without case or punctuation. An earlier name takes precedence.
+    pub(super) usual: &'a [(K, &'a [&'a str])],
+    /// From `--columns`.
+    pub(super) given: &'a [(K, String)],
+    /// The columns that have a time.
+    pub(super) times: &'a [K],
 }
 
-impl Columns {
+/// A header, and the meaning of its cells.
+pub(super) struct Columns<K> {
+    pub(super) names: Vec<String>,
+    pub(super) meanings: Vec<Option<K>>,
+}
+
+impl<K: Copy + Eq> Columns<K> {
     /// Matches a row with the names from `--columns`, and then with the usual ones.
-    pub(super) fn of(names: Vec<String>, given: &[(Column, String)]) -> Self {
+    pub(super) fn of(names: Vec<String>, known: &Names<'_, K>) -> Self {
         let simple: Vec<String> = names.iter().map(|name| simplified(name)).collect();
         let mut meanings = vec![None; names.len()];
-        for (column, name) in given.iter().filter(|(_, name)| !name.is_empty()) {
+        for (column, name) in known.given.iter().filter(|(_, name)| !name.is_empty()) {
             let exact = names.iter().position(|other| other.trim() == name.as_str());
             let name = simplified(name);
             let similar = simple.iter().position(|other| !name.is_empty() && *other == name);
@@ -36,23 +31,23 @@ impl Columns {
                 meanings[index] = Some(*column);
             }
         }
-        for (column, usual) in NAMES {
-            let is_given = given.iter().any(|(other, _)| *other == column);
+        for (column, usual) in known.usual {
+            let is_given = known.given.iter().any(|(other, _)| other == column);
             let found = usual.iter().find_map(|name| {
                 (0..simple.len()).find(|at| simple[*at] == *name && meanings[*at].is_none())
             });
             if let Some(index) = found.filter(|_| !is_given) {
-                meanings[index] = Some(column);
+                meanings[index] = Some(*column);
             }
         }
         Self { names, meanings }
     }
 
-    pub(super) fn index(&self, column: Column) -> Option<usize> {
+    pub(super) fn index(&self, column: K) -> Option<usize> {
         self.meanings.iter().position(|meaning| *meaning == Some(column))
     }
 
-    pub(super) fn has(&self, column: Column) -> bool {
+    pub(super) fn has(&self, column: K) -> bool {
         self.index(column).is_some()
     }
 
@@ -61,13 +56,16 @@ impl Columns {
         self.meanings.iter().flatten().count()
     }
 
-    /// Returns what the header lacks. `has_ref` states that `--ref` names the conversation.
-    pub(super) fn problem(&self, given: &[(Column, String)], has_ref: bool) -> Option<&'static str> {
-        let is_waived = |column: Column| {
-            given
-                .iter()
-                .any(|(other, name)| *other == column && name.is_empty())
-        };
+    /// Returns the number of columns up to the last that has a meaning.
+    pub(super) fn width(&self) -> usize {
+        self.meanings
+            .iter()
+            .rposition(Option::is_some)
+            .map_or(0, |at| at + 1)
+    }
+
+    /// Returns what is wrong with the header in any format.
+    pub(super) fn problem(&self, given: &[(K, String)]) -> Option<&'static str> {
         let is_repeated = |(at, name): (usize, &String)| {
             self.meanings[at].is_some()
                 && self.names[at + 1..]
@@ -78,25 +76,9 @@ impl Columns {
             .iter()
             .any(|(column, name)| !name.is_empty() && !self.has(*column))
         {
-            Some("lacks a column that --columns names")
-        } else if self.names.iter().enumerate().any(is_repeated) {
-            Some("has two columns with the same name: rename one")
-        } else if !self.has(Column::Text) {
-            Some("has no column text: name it with --columns text=NAME")
-        } else if !self.has(Column::From) && !self.has(Column::Author) {
-            Some("has neither a column from nor author: name one with --columns author=NAME")
-        } else if !self.has(Column::Time) && !self.has(Column::Date) && !is_waived(Column::Time) {
-            Some(
-                "has no column time: name it with --columns time=NAME, or use the time of the import \
-                 with --columns time=",
-            )
-        } else if self.has(Column::From) && !self.has(Column::Conversation) && !has_ref {
-            Some(
-                "has no column conversation: name it with --columns conversation=NAME, or set --ref if the \
-                 file is one conversation",
-            )
-        } else {
-            None
+            return Some("lacks a column that --columns names");
         }
+        let has_repeated = self.names.iter().enumerate().any(is_repeated);
+        has_repeated.then_some("has two columns with the same name: rename one")
     }
 }

@@ -134,10 +134,10 @@ fn only_format(files: Vec<(&str, Format)>) -> Result<Format, Failure> {
 }
 
 fn detect(passes: &Passes, settings: &Settings) -> Result<Detected, Failure> {
-    let file = Opened::new(passes)?;
+    let file = Opened::new(passes, settings)?;
     let is_json = matches!(file.head.trim_ascii_start().first(), Some(b'{' | b'['));
-    let is_csv = || !settings.options.columns.is_empty() || csv::recognises(&file.head, file.encoding);
-    match whatsapp::likeness(&file.head, file.encoding) {
+    let is_csv = || csv::recognises(&file.head, &settings.options);
+    match whatsapp::likeness(&file.head) {
         Likeness::Clear => return Ok(Detected::Known(Format::Whatsapp)),
         Likeness::Possible | Likeness::None if !is_json && is_csv() => {
             return Ok(Detected::Known(Format::Csv));
@@ -151,7 +151,7 @@ fn detect(passes: &Passes, settings: &Settings) -> Result<Detected, Failure> {
     let mut elements = Elements::new(file.reader);
     for index in 0..RECORDS_MAX {
         let record = match elements.next().map_err(|error| passes.failure(&error))? {
-            Some((_, Ok(bytes))) => fields::parse(&decode::record(&bytes, file.encoding).text),
+            Some((_, Ok(bytes))) => decode::json(bytes).and_then(|text| fields::parse(&text)),
             None if index == 0 && !may_be_native => return Ok(Detected::Empty),
             Some((_, Err(_))) | None => break,
         };

@@ -12,7 +12,7 @@ use crate::place::{Malformed, malformed};
 use crate::settings::Settings;
 
 const CONTACT: &str = "intercom/contact";
-/// The API returns only the most recent parts.
+/// Without `page`, the API returns only the most recent parts.
 const PARTS_MAX: usize = 500;
 const PARTS: &str = "conversation_parts";
 /// The types of parts whose text the contact sees. A reply also opens, closes or assigns a conversation.
@@ -80,10 +80,14 @@ pub(super) fn fill(record: &Value, chat: &mut Chat, settings: &Settings) -> Resu
         added.map_err(|reason| reason.within(key))?;
     }
     let parts = fields::list(list.get(PARTS).unwrap_or(list), PARTS)?;
-    if parts.len() >= PARTS_MAX || list["total_count"].as_u64() > Some(parts.len() as u64) {
+    if let Some(page) = list["pages"]["page"].as_u64() {
+        let with_next = page.saturating_add(u64::from(!list["pages"]["next"].is_null()));
+        chat.pages.insert(page);
+        chat.pages_total = list["pages"]["total_pages"].as_u64().unwrap_or(with_next);
+    } else if parts.len() >= PARTS_MAX || list["total_count"].as_u64() > Some(parts.len() as u64) {
         chat.warn(
             PARTS,
-            "may be incomplete, because Intercom returns at most 500 parts",
+            "may be incomplete, because Intercom returns at most 500 parts unless you ask for its pages",
         );
     }
     for (index, part) in parts.iter().enumerate() {

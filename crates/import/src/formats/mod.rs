@@ -14,7 +14,9 @@ mod lines;
 mod native;
 mod parents;
 mod parts;
+mod quotes;
 mod roles;
+mod table;
 #[cfg(test)]
 mod tests;
 mod texts;
@@ -28,7 +30,7 @@ use eunoe_cli_common::failure::Failure;
 use serde_json::Value;
 
 use crate::chat::Chat;
-use crate::decode::{self, Decoded, Encoding};
+use crate::decode;
 use crate::fragment::{Fragment, Fragments};
 use crate::input::Passes;
 use crate::place::{Malformed, Place};
@@ -47,14 +49,12 @@ const HEAD_BYTES: u64 = 64 * 1024;
 struct Opened {
     head: Vec<u8>,
     reader: Box<dyn Read>,
-    encoding: Encoding,
 }
 
 impl Opened {
-    fn new(passes: &Passes) -> Result<Self, Failure> {
+    fn new(passes: &Passes, settings: &Settings) -> Result<Self, Failure> {
         let unreadable = |error: io::Error| passes.failure(&error);
-        let (reader, encoding) = decode::open(passes.open()?).map_err(unreadable)?;
-        let mut reader = lines::normalized(reader);
+        let mut reader = lines::normalized(decode::open(passes, settings)?);
         let mut head = Vec::new();
         reader
             .by_ref()
@@ -64,7 +64,6 @@ impl Opened {
         Ok(Self {
             reader: Box::new(Cursor::new(head.clone()).chain(reader)),
             head,
-            encoding,
         })
     }
 }
@@ -86,12 +85,12 @@ impl<'a> Reader<'a> {
     pub(super) fn new(files: &'a [Passes], format: Format, settings: &Settings) -> Result<Self, Failure> {
         let mut accounts = Accounts::default();
         for file in files.iter().filter(|_| format == Format::Chatwoot) {
-            let Opened { reader, encoding, .. } = Opened::new(file)?;
-            let mut elements = Elements::new(reader);
+            let mut elements = Elements::new(Opened::new(file, settings)?.reader);
             while let Some((place, record)) = elements.next().map_err(|error| file.failure(&error))? {
                 refuse_oversized(place.in_file(file.name), &record, settings)?;
-                if let Ok(record) =
-                    record.and_then(|bytes| fields::parse(&decode::record(&bytes, encoding).text))
+                if let Ok(record) = record
+                    .and_then(decode::json)
+                    .and_then(|text| fields::parse(&text))
                 {
                     accounts.add(&record);
                 }
@@ -125,22 +124,17 @@ impl<'a> Reader<'a> {
     }
 
     fn open(&self, passes: &Passes, settings: &Settings) -> Result<Box<dyn Fragments>, Failure> {
-        let Opened {
-            head,
-            reader,
-            encoding,
-        } = Opened::new(passes)?;
+        let Opened { head, reader } = Opened::new(passes, settings)?;
         let objects = |reader: Box<dyn Read>, reference: Reference, fill: Fill| -> Box<dyn Fragments> {
             Box::new(Objects {
                 elements: Elements::new(reader),
-                encoding,
                 reference,
                 fill,
             })
         };
         match self.format {
             Format::Csv => {
-                let rows = csv::Rows::new(&head, reader, encoding, settings);
+                let rows = csv::Messages::new(&head, reader, &settings.options);
                 Ok(Box::new(rows.map_err(|(place, reason)| {
                     reason.at(place.in_file(passes.name))
                 })?))
@@ -166,7 +160,6 @@ type Fill = fn(&Value, &mut Chat, &Settings) -> Result<(), Malformed>;
 /// The records of a JSON export.
 struct Objects {
     elements: Elements,
-    encoding: Encoding,
     reference: Reference,
     fill: Fill,
 }
@@ -176,11 +169,11 @@ impl Fragments for Objects {
         let Some((place, record)) = self.elements.next()? else {
             return Ok(None);
         };
-        let source = match record {
-            Ok(bytes) => decode::record(&bytes, self.encoding),
-            Err(reason) => return Ok(Some(Fragment::rejected(place, Decoded::default(), reason))),
+        let source = match record.and_then(decode::json) {
+            Ok(text) => text,
+            Err(reason) => return Ok(Some(Fragment::rejected(place, String::new(), reason))),
         };
-        Ok(Some(match fields::parse(&source.text) {
+        Ok(Some(match fields::parse(&source) {
             Ok(record) => {
                 let reference = (self.reference)(&record);
                 Fragment::new(place, source, reference, |chat| {

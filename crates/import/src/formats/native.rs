@@ -60,9 +60,8 @@ pub(super) fn parse(place: Place, text: &str, settings: &Settings) -> Result<Cha
     check_quotes(&turns)?;
     parents::check(&mut turns)?;
     chat.turns = turns;
-    keys::refuse_private_note(&line.0)?;
-    keys::refuse_private_conversation(&line.0)?;
     chat.unknown_keys.count("", &line.0);
+    chat.unknown_keys.refuse(&settings.options.file.ignore)?;
     chat.complete()?;
     Ok(chat)
 }
@@ -127,7 +126,6 @@ fn read_people(line: &mut Object, chat: &mut Chat) -> Result<Defaults, Malformed
     let is_implicit = listed.is_empty() && chat.profile == Profile::Support;
     let visitor = match visitor {
         None if is_implicit => {
-            keys::refuse_misspelt_visitor(&line.0)?;
             if has_author("visitor") {
                 chat.warn("visitor", UNNAMED_VISITOR);
             }
@@ -174,9 +172,7 @@ fn turn(value: Value, defaults: &Defaults, chat: &mut Chat, settings: &Settings)
     let mut turn = Turn::new(kind, author.unwrap_or_else(|| default_author.to_owned()));
     turn.time = fields::time(&object.take("time"), "time", chat, settings)?;
     turn.is_private = keys::is_set(&object.take("private"));
-    if !turn.is_private {
-        keys::refuse_private_content(&object.0)?;
-    }
+
     turn.purpose = object.label("purpose", limits::PURPOSE_BYTES_MAX)?;
     if turn
         .purpose
@@ -208,7 +204,6 @@ fn turn(value: Value, defaults: &Defaults, chat: &mut Chat, settings: &Settings)
     }
     turn.pieces.extend(pieces);
     if !turn.is_private {
-        keys::refuse_private_turn(&object.0)?;
         let text = text.filter(|_| !default_author.is_empty());
         turn.plain = text.map(|text| (input::participant(kind, default_author), text.to_owned()));
     }
@@ -237,10 +232,6 @@ fn word(value: &Value) -> Option<String> {
 fn other_format(text: &str) -> Option<Malformed> {
     let format = if text.starts_with(['{', '[']) {
         None
-    } else if text.starts_with("PK\u{3}\u{4}") {
-        Some("a ZIP archive or a spreadsheet")
-    } else if text.contains('\0') {
-        Some("binary data or UTF-32")
     } else if text.starts_with('<') {
         Some("XML or HTML")
     } else {

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::fields::EVENT;
 use crate::chat::{Chat, Millis, Problem, Turn, is_visitor};
+use crate::keys::has_content;
 use crate::place::Malformed;
 
 const UNKNOWN_KIND: &str = "is not known to be public, so the message is stored as a private note";
@@ -110,11 +111,6 @@ pub(super) fn count_deleted(key: String, chat: &mut Chat) {
 
 /// Counts each of the `keys` under which an object has content.
 pub(super) fn count_unstored(object: &Value, keys: &[&'static str], chat: &mut Chat) {
-    let has_content = |value: &Value| match value {
-        Value::Array(items) => !items.is_empty(),
-        Value::Object(entries) => !entries.is_empty(),
-        Value::Null | Value::String(_) | Value::Number(_) | Value::Bool(_) => scalar(value).is_some(),
-    };
     for key in keys.iter().filter(|key| has_content(&object[**key])) {
         chat.warn(key, "is not stored");
     }

@@ -145,7 +145,24 @@ fn author(record: &Value, entry: &Value) -> Result<Turn, Malformed> {
         }
         None => match names.iter().position(|other| other == name) {
             Some(index) => agent(&record["agent_ids"][index]),
-            None => Err(malformed("nick", "names neither the visitor nor an agent")),
+            None if first_name(record) == Some(name) => {
+                Ok(Turn::new(ParticipantKind::Visitor, String::new()))
+            }
+            None => Err(malformed(
+                if nick.is_empty() { "name" } else { "nick" },
+                "names neither the visitor nor an agent",
+            )),
         },
     }
+}
+
+/// Returns the name under which a visitor started the chat. They may give another one later.
+fn first_name(record: &Value) -> Option<&Value> {
+    let history = record["history"]
+        .as_array()
+        .filter(|_| record["started_by"] == "visitor")?;
+    history
+        .iter()
+        .find(|entry| entry["type"] == "chat.memberjoin")?
+        .get("name")
 }

@@ -5,7 +5,7 @@ mod written;
 
 use eunoe_cli_common::failure::Failure;
 use jiff::Timestamp;
-use jiff::civil::DateTime;
+use jiff::civil::{DateTime, Time};
 use jiff::tz::{Offset, TimeZone};
 
 use crate::chat::{Chat, Millis};
@@ -16,6 +16,7 @@ pub(super) use written::{Written, normalized};
 const SKEW_MILLIS: Millis = 5 * 60 * 1_000;
 /// The serial number of 1970-01-01 in a spreadsheet.
 const SERIAL_EPOCH: f64 = 25_569.0;
+const SERIALS: std::ops::Range<f64> = SERIAL_EPOCH..100_000.0;
 const NOT_A_TIME: &str = "is not a time such as 2027-01-31T09:30:00Z or 31/01/2027 09:30, or a Unix time";
 
 /// The order of the numbers in a date.
@@ -57,7 +58,7 @@ impl Hints {
             [Some(day), Some(month), _] => {
                 format!("the date in {day} starts with the day, but that in {month} with the month")
             }
-            [None, None, Some(place)] => format!("the date in {place} may start with the day or the month"),
+            [None, None, Some(place)] => format!("the date in {place} may be read in several ways"),
         };
         Err(Failure::usage(format!(
             "{problem}: set --date-order to dmy, mdy or ymd"
@@ -83,7 +84,7 @@ impl Calendar {
     /// warnings to `chat`.
     pub(super) fn read(&self, text: &str, field: &str, chat: &mut Chat) -> Result<Millis, Malformed> {
         let time = match text.trim().replace(',', ".").parse::<f64>() {
-            Ok(serial) if (SERIAL_EPOCH..100_000.0).contains(&serial) => self.serial(serial, chat),
+            Ok(serial) if SERIALS.contains(&serial) => self.serial(serial, chat),
             Ok(number) => unix_time(number),
             Err(_) => Written::parse(text).map_or(Err(NOT_A_TIME), |written| self.written(&written, chat)),
         };
@@ -103,6 +104,33 @@ impl Calendar {
     /// Reads a Unix time in seconds, milliseconds or microseconds.
     pub(super) fn read_number(&self, number: f64, field: &str) -> Result<Millis, Malformed> {
         self.past(unix_time(number), field)
+    }
+
+    /// Returns the latest moment, up to now, for which a text may stand that was read as `time`. That is the end of its
+    /// minute if it has no seconds, and of its day if it has no time of day, which a spreadsheet writes as midnight.
+    pub(super) fn latest(&self, text: &str, time: Millis) -> Millis {
+        let written = Written::parse(text);
+        let has_seconds = written.as_ref().is_none_or(Written::has_seconds);
+        let is_serial = text
+            .trim()
+            .replace(',', ".")
+            .parse::<f64>()
+            .is_ok_and(|it| SERIALS.contains(&it));
+        let is_local = is_serial || written.is_some_and(|it| it.offset_seconds().is_none());
+        let local_end = || {
+            let zone = self.zone.as_ref().filter(|_| is_local)?;
+            let civil = zone.to_datetime(Timestamp::from_millisecond(time).ok()?);
+            let is_day = civil.time() == Time::midnight();
+            let civil = if is_day { civil.end_of_day() } else { civil };
+            // An hour is repeated when the clocks go back.
+            Some((
+                zone.to_ambiguous_timestamp(civil).later().ok()?.as_millisecond(),
+                is_day,
+            ))
+        };
+        let (end, is_day) = local_end().unwrap_or((time, false));
+        let end = if has_seconds || is_day { end } else { end + 59_999 };
+        end.min(self.now).max(time)
     }
 
     fn past(&self, time: Result<Millis, &'static str>, field: &str) -> Result<Millis, Malformed> {
@@ -132,17 +160,11 @@ impl Calendar {
     }
 
     fn local(&self, civil: DateTime, chat: &mut Chat) -> Result<Millis, &'static str> {
-        if self.zone.is_none() {
-            chat.warn(
-                "time",
-                "has no time zone and was read as UTC; --timezone sets another",
-            );
-        }
-        let time = self
+        let zone = self
             .zone
-            .clone()
-            .unwrap_or(TimeZone::UTC)
-            .to_ambiguous_timestamp(civil);
+            .as_ref()
+            .ok_or("has no time zone: set --timezone, such as Europe/Berlin or UTC")?;
+        let time = zone.to_ambiguous_timestamp(civil);
         if time.is_ambiguous() {
             chat.warn(
                 "time",
@@ -235,6 +257,8 @@ mod tests {
             ("2019-02-30", "does not exist"),
             ("2031-01-01", "in the future"),
             ("20190304", "is not a time"),
+            ("0001-01-01T00:00:00Z", "is not a time"),
+            ("Jan 1, 0019", "is not a time"),
             ("2019-03-04 09:15 EST", "is not a time"),
             ("2019-03-04 09:15 (EST)", "is not a time"),
             ("2019-03-04 9:15 tschüss", "is not a time"),
@@ -244,6 +268,15 @@ mod tests {
         ] {
             assert!(read(text, None).unwrap_err().contains(cause), "{text}");
         }
+    }
+
+    #[test]
+    fn a_short_year_between_dashes_may_come_first() {
+        let hint = |text| Written::parse(text).unwrap().hint().unwrap();
+        assert_eq!(
+            ["25-03-04", "25-03-2004", "25.03.04"].map(hint),
+            [Hint::Ambiguous, Hint::DayFirst, Hint::DayFirst]
+        );
     }
 
     #[test]

@@ -16,6 +16,8 @@ pub(crate) struct Written {
     /// Set if the date shows its order, by a month's name, four digits at its start, or its language.
     order: Option<DateOrder>,
     clock: Option<Clock>,
+    /// Whether it has the form `25-03-04`, which may be ISO's with a short year.
+    is_short_iso: bool,
     /// Whether it has only English words, ASCII digits, and a time of day with a colon after the date.
     pub(crate) is_english: bool,
     /// Whether it has a word that may be a period of the day.
@@ -28,7 +30,7 @@ pub(crate) struct Written {
 struct Clock {
     hour: i8,
     minute: i8,
-    second: i8,
+    second: Option<i8>,
     millis: i32,
     offset_seconds: Option<i32>,
 }
@@ -91,7 +93,10 @@ impl Written {
             return None;
         }
         let digits = [&pieces.numbers[..start], &pieces.numbers[end..]].concat();
-        let numbers = digits.iter().map(|digits| digits.parse().ok());
+        // Only a year of two digits lacks its century. `0001` is how Go and .NET write a missing time.
+        let numbers = digits
+            .iter()
+            .map(|digits| digits.parse().ok().filter(|it| digits.len() <= 2 || *it >= 1000));
         let numbers = numbers.collect::<Option<Vec<i16>>>()?;
         // Japanese and Korean dates start with the year, even if it has two digits.
         let is_year_first = digits.first()?.len() == 4
@@ -110,6 +115,7 @@ impl Written {
             date,
             order,
             clock,
+            is_short_iso: pieces.gaps.get(1) == Some(&"-") && digits.iter().all(|it| it.len() == 2),
             is_english: is_ascii
                 && !meaning.has_foreign_word
                 && pieces.gaps.get(date_count + 1) == Some(&":")
@@ -144,7 +150,7 @@ impl Written {
             small(day),
             at.hour,
             at.minute,
-            at.second,
+            at.second.unwrap_or(0),
             nanos,
         )
         .map_err(|_| "is a date or a time of day that does not exist")
@@ -155,6 +161,10 @@ impl Written {
         self.clock?.offset_seconds
     }
 
+    pub(crate) fn has_seconds(&self) -> bool {
+        self.clock.is_some_and(|it| it.second.is_some())
+    }
+
     /// Returns whether the text has a time of day.
     pub(crate) fn has_clock(&self) -> bool {
         self.clock.is_some()
@@ -163,6 +173,7 @@ impl Written {
     /// Returns `None` if the date does not depend on the date order.
     pub(crate) fn hint(&self) -> Option<Hint> {
         self.order.is_none().then_some(match self.date {
+            [_, 1..=12, 1..=31] if self.is_short_iso => Hint::Ambiguous,
             [13..=31, 1..=12, _] => Hint::DayFirst,
             [1..=12, 13..=31, _] => Hint::MonthFirst,
             [first @ 1..=12, second @ 1..=12, _] if first != second => Hint::Ambiguous,
@@ -214,7 +225,7 @@ impl<'a> Pieces<'a> {
         if let Some(second) = self.after(end, |gap| {
             gap == self.gaps[start + 1] || MINUTE_UNITS.contains(&gap.trim())
         }) {
-            clock.second = second.parse().ok()?;
+            clock.second = Some(second.parse().ok()?);
             end += 1;
             if let Some(fraction) = self.after(end, |gap| gap == "." || gap == ",") {
                 clock.millis = format!("{fraction:0<3}")[..3].parse().ok()?;

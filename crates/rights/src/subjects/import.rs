@@ -1,6 +1,6 @@
-//! Imports consents and withdrawals from another system, with their original times (ADR 0072).
+//! Imports consents, withdrawals and objections from another system, with their original times (ADR 0072).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
@@ -10,11 +10,12 @@ use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::messaging::{OriginFile, is_erased_origin};
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::scan::Conversations;
 use eunoe_chat::wire::{self, bounded, stored_time};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_proto::rights::{
-    ImportConsentsRequest, ImportConsentsResponse, ImportOutcome, ImportedDecision, PurposeDecision,
-    PurposeState,
+    EndedData, ImportConsentsRequest, ImportConsentsResponse, ImportOutcome, ImportedDecision,
+    PurposeDecision, PurposeState,
 };
 use eunoe_types::{Kid, TenantId, limits};
 use futures::future::join_all;
@@ -22,6 +23,7 @@ use futures::future::join_all;
 use super::RightsService;
 use super::consent::{check_choice, check_not_reversed_by_visitor, check_retired_keys, not_based_on_consent};
 use super::family::Family;
+use super::obsolete::count_of_purpose;
 
 /// Maximum decisions of one call.
 const DECISIONS_MAX: usize = 256;
@@ -82,12 +84,25 @@ impl Import<'_> {
         let mut family = rights.family_of(subject)?;
         let is_consent = decision.state() == PurposeState::Consented;
         let is_reversal = is_consent && check_not_reversed_by_visitor(&family, &decision.purpose).is_err();
-        if !is_last_word(&family, decision) || is_reversal {
+        let is_objection = decision.state() == PurposeState::Objected;
+        // A second objection would open a second case, or revive a purpose that has ended.
+        let is_needless = is_objection
+            && family
+                .decisions(&decision.purpose)
+                .any(|it| permit::blocks(it.state()));
+        if !is_last_word(&family, decision) || is_reversal || is_needless {
             return self.add_to_history(subject, &family, decision).await;
         }
+        let mut decision = decision.clone();
+        if is_objection {
+            decision.case_id = rights
+                .add_objection_case(subject, &mut family, &decision.purpose, "")
+                .await?;
+        }
+        let decision = &decision;
         // Recipients have had nothing from this cluster under a consent that it never knew.
         let was_decided = family.decisions(&decision.purpose).next().is_some();
-        family.is_news_to_recipients = was_decided;
+        family.is_news_to_recipients = was_decided || is_objection;
         rights
             .note_decision(subject, self.caller, &family, decision)
             .await?;
@@ -148,6 +163,55 @@ impl Import<'_> {
         })
     }
 
+    /// Counts what a withdrawal would end, without storing anything. `None` if that is nothing.
+    async fn ended_by(&self, reference: &str, decision: &PurposeDecision) -> ApiResult<Option<EndedData>> {
+        let rights = self.rights;
+        let subject = rights.gate.subject(self.tenant, "subject", reference).await?;
+        if subject.current_key().is_none() {
+            return Ok(None);
+        }
+        let family = rights.family_of(&subject)?;
+        if !is_last_word(&family, decision) {
+            return Ok(None);
+        }
+        let mut conversations = BTreeSet::new();
+        let mut records = 0;
+        for kid in family.kids() {
+            let mut own = Conversations::of(&rights.context.groups, kid);
+            while let Some((id, row)) = own.next().await? {
+                if row.purposes.contains(&decision.purpose) && !rights.context.keys.is_fenced(&id.kid()) {
+                    conversations.insert(id);
+                }
+            }
+            records += count_of_purpose(rights.context.records(), kid, &decision.purpose).await?;
+        }
+        let ended = EndedData {
+            decision: 0,
+            conversations: conversations.len() as u64,
+            records,
+        };
+        Ok(Some(ended).filter(|it| it.conversations + it.records > 0))
+    }
+
+    /// Returns what the withdrawals would end.
+    async fn preview(
+        &self,
+        people: &BTreeMap<&str, Vec<(usize, PurposeDecision)>>,
+    ) -> ApiResult<ImportConsentsResponse> {
+        self.rights.context.barrier_of_all().await?;
+        let mut response = ImportConsentsResponse::default();
+        for (reference, decisions) in people {
+            for (position, decision) in decisions.iter().filter(|(_, it)| permit::ends(it.state())) {
+                let ended = self.ended_by(reference, decision).await?;
+                response.ended.extend(ended.map(|it| EndedData {
+                    decision: *position as u32,
+                    ..it
+                }));
+            }
+        }
+        Ok(response)
+    }
+
     /// Imports one person's decisions. The newest comes first, so that an older one is never in force for a moment.
     async fn import(
         &self,
@@ -194,8 +258,14 @@ impl RightsService {
                 .or_default()
                 .push((position, decision));
         }
+        let import = Import {
+            rights: self,
+            tenant: tenant_id,
+            caller,
+            file_id: &request.file_id,
+        };
         if request.validate_only {
-            return Ok(ImportConsentsResponse::default());
+            return Box::pin(import.preview(&people)).await;
         }
         let file = OriginFile {
             id: request.file_id.to_vec(),
@@ -204,12 +274,7 @@ impl RightsService {
         self.chat
             .check_file(&*self.context.known_tenant(tenant_id).await?, &file)
             .await?;
-        let import = Import {
-            rights: self,
-            tenant: tenant_id,
-            caller,
-            file_id: &file.id,
-        };
+
         let imports = people
             .into_iter()
             .map(|(reference, decisions)| Box::pin(import.import(reference, decisions)));
@@ -221,38 +286,47 @@ impl RightsService {
                 outcomes[position] = outcome.into();
             }
         }
-        Ok(ImportConsentsResponse { outcomes })
+        Ok(ImportConsentsResponse {
+            outcomes,
+            ended: Vec::new(),
+        })
     }
 
     /// Validates a decision against the tenant's policy.
     fn imported_decision(&self, tenant: Kid, given: &ImportedDecision) -> ApiResult<PurposeDecision> {
         bounded("subject", &given.subject, 1, limits::REFERENCE_BYTES_MAX)?;
-        if !is_based_on_consent(&self.gate.declared(tenant, &given.purpose)?) {
-            return Err(not_based_on_consent());
-        }
+        let needs_consent = is_based_on_consent(&self.gate.declared(tenant, &given.purpose)?);
+        let state = match (given.state(), needs_consent) {
+            // Nothing is left to weigh, so it needs no case.
+            (PurposeState::Objected, true) => PurposeState::Withdrawn,
+            (PurposeState::Consented | PurposeState::Withdrawn, false) => return Err(not_based_on_consent()),
+            (state, _) => state,
+        };
         let time = wire::optional_time("time", given.time)?;
         let time = time.filter(|time| *time <= stored_time(self.context.now()));
         let time = time.ok_or_else(|| ApiError::invalid("time", "must be set, and not be in the future"))?;
         let decision = PurposeDecision {
             purpose: given.purpose.clone(),
-            state: given.state,
+            state: state.into(),
             time: Some(wire::timestamp(time)),
             evidence: given.evidence.clone(),
             imported: true,
             ..PurposeDecision::default()
         };
-        match given.state() {
+        match state {
             PurposeState::Consented => check_choice(given.method(), false, &given.evidence)?,
-            PurposeState::Withdrawn => {
+            PurposeState::Withdrawn | PurposeState::Objected => {
                 return bounded("evidence", &given.evidence, 0, super::consent::EVIDENCE_BYTES_MAX)
                     .map(|()| decision);
             }
             PurposeState::Unspecified
-            | PurposeState::Objected
             | PurposeState::ObjectionUpheld
             | PurposeState::Completed
             | PurposeState::Active => {
-                return Err(ApiError::invalid("state", "must be CONSENTED or WITHDRAWN"));
+                return Err(ApiError::invalid(
+                    "state",
+                    "must be CONSENTED, WITHDRAWN or OBJECTED",
+                ));
             }
         }
         let (notice, _) = self.notice(tenant, &given.notice, given.notice_version)?;

@@ -102,6 +102,27 @@ impl RightsService {
         Ok((decision, cleanup))
     }
 
+    /// Adds a new case of an objection to the family's next commit, and returns its id.
+    pub(super) async fn add_objection_case(
+        &self,
+        subject: &Subject,
+        family: &mut Family,
+        purpose: &str,
+        note: &str,
+    ) -> ApiResult<String> {
+        let case = Case {
+            kind: CaseKind::Objection.into(),
+            purpose: purpose.to_owned(),
+            note: note.to_owned(),
+            ..Case::default()
+        };
+        let id = self.gate.id_for(&subject.tenant_id, Collection::Case, "").await?;
+        Ok(self
+            .cases
+            .new_case(subject, id, case, &mut family.batch.writes)?
+            .id)
+    }
+
     async fn object(
         &self,
         subject: &Subject,
@@ -126,20 +147,15 @@ impl RightsService {
         let decision = match known.filter(is_objection) {
             Some(known) => known,
             None => {
-                let case = Case {
-                    kind: CaseKind::Objection.into(),
-                    purpose: purpose.name.clone(),
-                    note: note.to_owned(),
-                    ..Case::default()
-                };
-                let id = self.gate.id_for(tenant, Collection::Case, "").await?;
-                let case = self.cases.new_case(subject, id, case, &mut family.batch.writes)?;
+                let case_id = self
+                    .add_objection_case(subject, &mut family, &purpose.name, note)
+                    .await?;
                 let state = match has_ended || is_based_on_consent(purpose) {
                     true => PurposeState::ObjectionUpheld,
                     false => PurposeState::Objected,
                 };
                 PurposeDecision {
-                    case_id: case.id,
+                    case_id,
                     ..self.decision(&purpose.name, state)
                 }
             }

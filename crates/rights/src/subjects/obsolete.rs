@@ -96,6 +96,32 @@ pub(super) async fn delete_obsolete(
     Ok(attributes)
 }
 
+/// Counts a person's own records of a purpose.
+pub(super) async fn count_of_purpose(records: Records<'_>, person: Kid, purpose: &str) -> ApiResult<u64> {
+    let mut count = 0;
+    // A stored reference only accompanies other data.
+    for (collection, lifecycle) in
+        inventory::owned_by(Owner::Person).filter(|(it, _)| *it != Collection::Reference)
+    {
+        let Purpose::Declared(named_by) = lifecycle.purpose else {
+            continue;
+        };
+        let prefix = RecordName::new(collection, person, []);
+        let mut after = None;
+        loop {
+            let page = records
+                .fetch_rows(&prefix, after.as_ref(), limits::RECORD_WRITES_MAX)
+                .await?;
+            let Some((last, _)) = page.last() else { break };
+            after = Some(last.clone());
+            for (name, _) in page {
+                count += u64::from(purpose_of(records, &[], named_by, &name).await? == purpose.as_bytes());
+            }
+        }
+    }
+    Ok(count)
+}
+
 /// Returns the person's entry for a record's purpose, if that has ended since the record was stored.
 async fn ended_purpose<'a>(
     records: Records<'_>,
@@ -104,7 +130,20 @@ async fn ended_purpose<'a>(
     name: &RecordName,
     row: &StoredRecord,
 ) -> ApiResult<Option<&'a PurposeStatus>> {
-    let purpose = match named_by {
+    let purpose = purpose_of(records, sweep.purposes, named_by, name).await?;
+    let mut ended = sweep.status.purposes.iter().filter(|entry| entry.has_ended);
+    let entry = ended.find(|entry| permit::purpose_of(entry).as_bytes() == purpose);
+    Ok(entry.filter(|entry| permit::current_key(entry).is_none_or(|key| !row.sealed.refs.contains(key))))
+}
+
+/// Returns the name of a record's purpose. `purposes` are those of its conversation.
+async fn purpose_of(
+    records: Records<'_>,
+    purposes: &[String],
+    named_by: NamedBy,
+    name: &RecordName,
+) -> ApiResult<Vec<u8>> {
+    Ok(match named_by {
         NamedBy::IdPrefix => name
             .id
             .split(|byte| *byte == 0)
@@ -115,7 +154,7 @@ async fn ended_purpose<'a>(
         NamedBy::Index => name
             .id
             .first()
-            .and_then(|at| sweep.purposes.get(usize::from(*at)))
+            .and_then(|at| purposes.get(usize::from(*at)))
             .cloned()
             .unwrap_or_default()
             .into_bytes(),
@@ -125,8 +164,5 @@ async fn ended_purpose<'a>(
                 .await?;
             stored.map(|it| it.value.purpose.into_bytes()).unwrap_or_default()
         }
-    };
-    let mut ended = sweep.status.purposes.iter().filter(|entry| entry.has_ended);
-    let entry = ended.find(|entry| permit::purpose_of(entry).as_bytes() == purpose);
-    Ok(entry.filter(|entry| permit::current_key(entry).is_none_or(|key| !row.sealed.refs.contains(key))))
+    })
 }

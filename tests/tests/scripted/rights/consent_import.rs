@@ -85,9 +85,17 @@ fn the_newest_decision_counts_wherever_it_was_made() {
         shop.assert_refused(&create("bert"), "PURPOSE_ENDED").await;
         shop.run(&create("anna")).await;
         shop.append("anna", "marketing", "offer").await;
+        let command = import(&shop, &[withdrawal("erik", 2022), withdrawal("anna", 2022)]);
+        let removals = json!([{"line": 3, "conversations": 1, "records": 0}]);
         assert_eq!(
-            counts(&shop.run(&import(&shop, &[withdrawal("anna", 2022)])).await),
-            json!([1, 0, 0, 0, 0])
+            shop.run(&format!("{command} --dry-run")).await["removals"],
+            removals
+        );
+        shop.run("read --ref anna --purpose marketing").await;
+        let result = shop.run(&command).await;
+        assert_eq!(
+            (counts(&result), &result["removals"]),
+            (json!([2, 0, 0, 0, 0]), &removals)
         );
         shop.assert_refused("read --ref anna --purpose marketing", "PURPOSE_ENDED")
             .await;
@@ -159,5 +167,68 @@ fn a_line_that_the_policy_refuses_stores_nothing() {
         shop.assert_refused(&format!("{command} --role platform"), "ROLE")
             .await;
         assert_eq!(shop.run(&command).await["in_force"], 300);
+    });
+}
+
+#[test]
+fn a_consent_does_not_outlive_the_withdrawal_under_another_spelling() {
+    run_with(Setup::one_node(), async |cluster| {
+        let shop = Tenant::with_policy(cluster, "spelt").await;
+        let error = shop
+            .error(&import(&shop, &[consent("anna", 2020), withdrawal("Anna", 2021)]))
+            .await;
+        assert_eq!(json!([error["line"], error["field"]]), json!([2, "subject"]));
+        shop.assert_refused("subject show anna", "NOT_FOUND").await;
+        shop.run(&import(
+            &shop,
+            &[consent("ren\u{e9}", 2020), withdrawal("rene\u{301}", 2021)],
+        ))
+        .await;
+        assert_eq!(state(&shop, "ren\u{e9}").await, json!(["WITHDRAWN", 2]));
+    });
+}
+
+#[test]
+fn an_imported_objection_keeps_its_time_and_opens_one_case() {
+    run_with(Setup::one_node(), async |cluster| {
+        let shop = Tenant::with_policy(cluster, "objecting").await;
+        shop.chat("anna").await;
+        let objection = |purpose: &str, year| format!("anna,{purpose},objected,{year}-01-01T00:00:00Z,,,\n");
+        let command = import(&shop, &[objection("support", 2020), objection("marketing", 2020)]);
+        assert_eq!(counts(&shop.run(&command).await), json!([2, 0, 0, 0, 0]));
+        assert_eq!(counts(&shop.run(&command).await), json!([0, 0, 2, 0, 0]));
+        let listed = shop.run("consent list anna").await;
+        let decisions = listed["decisions"].as_array().unwrap().iter();
+        let found = Vec::from_iter(decisions.map(|it| json!([it["purpose"], it["state"], it["time_ms"]])));
+        assert!(
+            found.contains(&json!(["support", "OBJECTED", YEAR_2020_MS])),
+            "{found:?}"
+        );
+        assert!(
+            found.contains(&json!(["marketing", "WITHDRAWN", YEAR_2020_MS])),
+            "{found:?}"
+        );
+        shop.assert_refused("read --ref anna", "OBJECTED").await;
+        shop.run(&import(&shop, &[objection("support", 2021)])).await;
+        assert_eq!(shop.lines("case list").await.len(), 1);
+    });
+}
+
+#[test]
+fn no_chat_is_lost_to_a_period_that_nobody_chose() {
+    run_with(Setup::one_node(), async |cluster| {
+        let shop = Tenant::with_policy(cluster, "unruled").await;
+        let new = json!({"id": "new", "turns": [{"from": "visitor", "text": "Hi"}]});
+        let old = json!({"id": "old", "turns": [{"from": "visitor", "text": "Hi", "time": "2001-01-01T00:00:00Z"}]});
+        let command = format!(
+            "import {} --skip-bad",
+            shop.write("chats.jsonl", &format!("{new}\n{old}"))
+        );
+        let error = shop.error(&command).await;
+        assert_eq!(json!([error["line"], error["field"]]), json!([2, "time"]));
+        shop.assert_refused("read --ref new", "NOT_FOUND").await;
+        shop.run("retention put default --messages 365").await;
+        let result = shop.run(&command).await;
+        assert_eq!([&result["conversations"], &result["expired"]], [1, 1]);
     });
 }

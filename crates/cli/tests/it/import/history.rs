@@ -89,7 +89,11 @@ fn erased_authors_are_replaced_or_left_out() {
          2,2020-01-01 10:02,visitor,v/2,c\n1,2020-01-01 10:03,agent,a/1,d\n",
     );
     assert_eq!(
-        summary(&cluster, &file, &["--erased", list.to_str().unwrap()])["erased"],
+        summary(
+            &cluster,
+            &file,
+            &["--timezone", "UTC", "--erased", list.to_str().unwrap()]
+        )["erased"],
         1
     );
     assert_eq!(authors(&cluster), ["v/1", "agent/desk"]);

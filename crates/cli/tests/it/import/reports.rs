@@ -104,7 +104,11 @@ fn unknown_keys_repairs_and_confusable_references_are_reported() {
         "\n",
         r#"{"id":2,"visitor":"Quill","turns":[{"from":"visitor","text":"","mood":2}]}"#,
     ));
-    let summary = &lines(&cluster.import(&file, &[]).stdout)[0];
+    let refused = cluster.import(&file, &["--ignore", "channel"]);
+    assert_eq!(lines(&refused.stderr)[0]["error"]["field"], "turns[].mood");
+    assert_eq!(cluster.store.conversations(), (0, 0));
+    let ignore = ["--ignore", "channel,mood"];
+    let summary = &lines(&cluster.import(&file, &ignore).stdout)[0];
     assert_eq!(summary["unknown_keys"], json!({"channel": 1, "turns[].mood": 2}));
     let warnings = summary["warnings"].as_array().unwrap().iter();
     let warnings: Value = warnings
@@ -112,12 +116,8 @@ fn unknown_keys_repairs_and_confusable_references_are_reported() {
         .collect();
     assert_eq!(warnings, json!([["line", [1]], ["visitor", [2]]]));
     assert_eq!(cluster.store.texts("1"), ["x\u{fffd}"]);
-    let output = cluster.command("text", &file).output().unwrap();
+    let output = cluster.command("text", &file).args(ignore).output().unwrap();
     let errors = String::from_utf8(output.stderr).unwrap();
-    assert!(
-        errors.contains("unknown key turns[].mood is not stored (count: 2)"),
-        "{errors}"
-    );
     assert!(
         errors.contains("only in case") && !errors.contains("uill"),
         "{errors}"
@@ -129,7 +129,10 @@ fn chats_with_the_same_first_message_need_a_reference() {
     let cluster = Cluster::start();
     let import = |customer: &str, extra: &[&str]| {
         let text = format!("14/01/21, 09:00 - Shop: New lamps\n14/01/21, 09:30 - {customer}: One, please\n");
-        cluster.import(&cluster.file(&text), &[&["--agent", "Shop"], extra].concat())
+        cluster.import(
+            &cluster.file(&text),
+            &[&["--agent", "Shop", "--timezone", "UTC"], extra].concat(),
+        )
     };
     assert!(import("Ida", &[]).status.success());
     assert!(String::from_utf8_lossy(&import("Lev", &[]).stderr).contains("set --ref"));

@@ -9,7 +9,7 @@ use crate::keys;
 use crate::place::Malformed;
 
 /// Adds a message, and the visitor's answer that Chatwoot stores in it.
-pub(super) fn add(message: &Value, turn: Turn, chat: &mut Chat) -> Result<(), Malformed> {
+pub(super) fn add(message: &Value, mut turn: Turn, chat: &mut Chat) -> Result<(), Malformed> {
     let details = &message["content_attributes"];
     // Some versions return the object as a string.
     let parsed = details.as_str().and_then(|text| fields::parse(text).ok());
@@ -17,6 +17,10 @@ pub(super) fn add(message: &Value, turn: Turn, chat: &mut Chat) -> Result<(), Ma
     if keys::is_set(&details["deleted"]) {
         texts::count_deleted(turn.key, chat);
         return Ok(());
+    }
+    // An agent has sent it to someone else, and Chatwoot never shows it to the contact.
+    if keys::is_set(&details["forwarded_message_id"]) {
+        texts::keep_private(&mut turn, "content_attributes", "forwarded_message_id", chat);
     }
     let mut texts = Texts::default();
     let email = &details["email"];

@@ -12,6 +12,12 @@ fn parse(text: &str) -> Result<Chat, Malformed> {
     super::parse(Place::line(1), text, &Settings::new(ReadOptions::default()))
 }
 
+fn ignoring(keys: &str, text: &str) -> Chat {
+    let mut options = ReadOptions::default();
+    options.file.ignore = keys.split(',').map(str::to_owned).collect();
+    super::parse(Place::line(1), text, &Settings::new(options)).unwrap()
+}
+
 fn participants(chat: &Chat) -> Vec<&str> {
     chat.participants.iter().map(|who| who.subject.as_str()).collect()
 }
@@ -181,33 +187,24 @@ fn other_formats_are_named() {
 }
 
 #[test]
-fn other_marks_of_a_private_note_are_refused() {
-    let line = |key: &str| format!(r#"{{"id":"t","turns":[{{"from":"agent","text":"x",{key}}}]}}"#);
-    assert!(parse(&line(r#""private":true,"internal":true"#)).unwrap().turns[0].is_private);
-    for key in [r#""isInternal":1"#, r#""public":false"#, r#""type":"Note""#] {
-        assert!(refused(&line(key)).1.contains("private note"), "{key}");
-    }
-    for key in [
-        r#""private":false"#,
-        r#""private":null"#,
-        r#""public":true"#,
-        r#""type":"chat""#,
+fn an_unknown_key_with_a_value_is_refused_until_it_is_ignored() {
+    let line = |own: &str, of_turn: &str| {
+        format!(r#"{{"id":"t",{own}"turns":[{{{of_turn}"from":"agent","text":"x"}}]}}"#)
+    };
+    for (text, field) in [
+        (line("", r#""audience":"team","#), "turns[].audience"),
+        (line("", r#""public":false,"#), "turns[].public"),
+        (line(r#""private":true,"#, ""), "private"),
+        (line(r#""vistor":"v","#, ""), "vistor"),
     ] {
-        assert!(parse(&line(key)).is_ok(), "{key}");
+        assert_eq!(refused(&text).0, field);
+        let chat = ignoring(field.trim_prefix("turns[]."), &text);
+        assert_eq!(
+            Vec::from_iter(chat.unknown_keys.counts()),
+            [(field.to_owned(), 1)]
+        );
     }
-    assert_eq!(
-        refused(r#"{"id":"t","private_note":"x","turns":[]}"#).0,
-        "private_note"
-    );
-}
-
-#[test]
-fn a_misspelt_visitor_is_refused_unless_the_visitor_is_given() {
-    for key in ["Visitor", "visitor_id", "visitorId", "vistor", "visitor "] {
-        assert_eq!(refused(&format!(r#"{{"id":"t","{key}":"v","turns":[]}}"#)).0, key);
-        assert!(parse(&format!(r#"{{"id":"t","visitor":"v","{key}":"v","turns":[]}}"#)).is_ok());
-    }
-    assert!(parse(r#"{"id":"t","visits":3,"turns":[]}"#).is_ok());
+    assert!(parse(&line(r#""tags":[],"note":"","#, r#""mood":null,"#)).is_ok());
 }
 
 #[test]
@@ -260,7 +257,10 @@ fn a_line_carries_what_a_desk_has_set() {
     );
     assert!(matches!(chat.turns[1].pieces[0], Piece::Quote { number: 1, .. }));
     assert!(chat.unknown_keys.counts().is_empty());
-    let foreign = parse(r#"{"id":"t","assignee":{"id":1},"labels":"a,b","fields":[1],"turns":[]}"#).unwrap();
+    let foreign = ignoring(
+        "assignee,labels,fields",
+        r#"{"id":"t","assignee":{"id":1},"labels":"a,b","fields":[1],"turns":[]}"#,
+    );
     assert_eq!(foreign.unknown_keys.counts().len(), 3);
 }
 
@@ -322,7 +322,10 @@ fn a_parent_that_cannot_be_stored_is_refused() {
     ] {
         assert_eq!(refused(&line(last)).0, format!("turns[3].{field}"), "{last}");
     }
-    let chat = parse(&line(r#""text":"x","annotation":"of another tool""#)).unwrap();
+    let chat = ignoring(
+        "annotation",
+        &line(r#""text":"x","annotation":"of another tool""#),
+    );
     assert_eq!(
         (chat.turns[2].parent, chat.turns[2].purpose.as_deref()),
         (Some(1), Some("p"))
@@ -348,30 +351,14 @@ fn a_private_mark_is_never_dropped() {
             r#""parent_turn":0,"annotation":{"name":"fraud","value":"likely","private":true}"#,
             "annotation.private",
         ),
-        (r#""parts":[{"text":"x","internal":true}]"#, "parts.internal"),
+        (r#""parts":[{"text":"x","internal":true}]"#, "parts[].internal"),
         (
             r#""parts":[{"attachment":{"url":"https://a.example","public":false}}]"#,
-            "parts.attachment.public",
-        ),
-        (
-            r#""attachments":[{"url":"https://a.example","visibility":"private"}]"#,
-            "attachments.visibility",
+            "attachments[].public",
         ),
     ] {
-        let line = |mark: &str| {
-            format!(
-                r#"{{"id":"t","turns":[{{"from":"visitor","text":"x"}},{{"from":"agent",{mark}{content}}}]}}"#
-            )
-        };
-        assert_eq!(parse(&line("")).err().unwrap().field, format!("turns[1].{field}"));
-        assert!(parse(&line(r#""private":true,"#)).unwrap().turns[1].is_private);
+        let line =
+            format!(r#"{{"id":"t","turns":[{{"from":"visitor","text":"x"}},{{"from":"agent",{content}}}]}}"#);
+        assert_eq!(refused(&line).0, format!("turns[].{field}"));
     }
-    assert_eq!(
-        parse(r#"{"id":"t","is_internal":true,"turns":[]}"#)
-            .err()
-            .unwrap()
-            .field,
-        "is_internal"
-    );
-    assert!(parse(r#"{"id":"t","private":false,"public":false,"turns":[]}"#).is_ok());
 }

@@ -1,5 +1,6 @@
 //! Reads small files of each format, and compares authors, times and order.
 
+mod damage;
 mod vendors;
 
 use eunoe_client::types::part;
@@ -18,7 +19,7 @@ fn read_with(
     held_bytes_max: usize,
 ) -> Result<(Vec<Chat>, Vec<String>), String> {
     let passes = Passes::of_bytes(file);
-    let settings = Settings::new(options);
+    let settings = Settings::in_utc(options);
     let Selection { format, files, .. } = Selection::of_file(passes, &settings).unwrap();
     let mut chats = Vec::<Chat>::new();
     let mut rejected = Vec::new();
@@ -155,15 +156,17 @@ const TABLE: &str = "Conversation,Time,From,Author,Text\n\
 fn a_table_reads_the_same_however_it_was_saved() {
     let titled = format!("sep=;\nChats of January;;\n\n{};;;;\n", TABLE.replace(',', ";"));
     let tabs = format!("\u{feff}{}", TABLE.replace(',', "\t").replace('\n', "\r\n"));
+    let mut options = ReadOptions::default();
+    options.file.encoding = Some(encoding_rs::WINDOWS_1252);
     let origin = read(TABLE, ReadOptions::default())[0].origin;
     for file in [
-        TABLE.trim_end().as_bytes().to_vec(),
+        format!("\u{feff}{}", TABLE.trim_end()).into_bytes(),
         encoding_rs::WINDOWS_1252.encode(&titled).0.into_owned(),
         tabs.encode_utf16().flat_map(u16::to_le_bytes).collect(),
     ] {
         // Without a budget, each conversation takes a pass of its own.
         for held_bytes_max in [0, HELD_BYTES_MAX] {
-            let (chats, rejected) = read_with(&file, ReadOptions::default(), held_bytes_max).unwrap();
+            let (chats, rejected) = read_with(&file, options.clone(), held_bytes_max).unwrap();
             assert_eq!((chats.len(), rejected.len(), chats[0].origin), (2, 0, origin));
             assert_eq!(
                 turns(&chats[0]),
@@ -206,7 +209,7 @@ fn options_settle_column_names_and_the_date_order() {
         ambiguous.contains("line 2") && ambiguous.contains("--date-order"),
         "{ambiguous}"
     );
-    options.date_order = Some(DateOrder::Dmy);
+    options.file.date_order = Some(DateOrder::Dmy);
     assert_eq!(
         turns(&read(file, options)[0]),
         ["2021-04-03T10:00:00Z visitor Ann: Hi"]

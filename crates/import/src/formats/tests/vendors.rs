@@ -181,3 +181,39 @@ fn zendesk_reads_a_bulk_response_without_its_deleted_chats() {
     );
     assert_eq!(warned(&chats[0]), ["type chat.whisper"]);
 }
+
+#[test]
+fn an_email_that_chatwoot_has_forwarded_is_private() {
+    let forwarded =
+        json!({"message_type": 1, "content": "Sue?", "content_attributes": {"forwarded_message_id": 4}});
+    let chat = &read_json(&[page(5, 1, json!([forwarded]))])[0];
+    assert_eq!(contents(chat), ["agent agent/desk (private): Sue?"]);
+}
+
+#[test]
+fn intercom_warns_unless_the_input_has_every_page() {
+    let page = |number: u64| {
+        let part = json!({"id": number, "part_type": "comment", "body": "x", "created_at": START, "author": {"type": "user", "id": "u"}});
+        json!({"id": "1", "created_at": START, "conversation_parts":
+               {"total_count": 1, "pages": {"page": number, "total_pages": 2}, "conversation_parts": [part]}})
+    };
+    assert_eq!(warned(&read_json(&[page(2), page(2)])[0]), ["conversation_parts"]);
+    let whole = &read_json(&[page(2), page(1)])[0];
+    assert_eq!((whole.turns.len(), whole.warnings.len()), (2, 0));
+}
+
+#[test]
+fn a_zendesk_visitor_may_change_their_name() {
+    let entry = |kind: &str, name: &str, text: &str| json!({"type": kind, "name": name, "msg": text, "timestamp": START});
+    let history = [
+        entry("chat.memberjoin", "Visitor 9", ""),
+        entry("chat.msg", "Visitor 9", "a"),
+        entry("chat.msg", "Ann", "b"),
+    ];
+    let record = json!({"id": "1", "type": "chat", "timestamp": START, "started_by": "visitor",
+                        "visitor": {"id": "v", "name": "Ann"}, "history": history});
+    assert_eq!(
+        contents(&read_json(&[record])[0]),
+        ["visitor zendesk/visitor/v: a", "visitor zendesk/visitor/v: b"]
+    );
+}

@@ -40,7 +40,7 @@ pub(super) struct Entries<'a> {
 impl<'a> Entries<'a> {
     /// Returns `None` if the chat exceeds its limit.
     pub(super) fn of(transcript: &'a Transcript, form: &Form, calendar: &Calendar) -> Option<Self> {
-        let text_bytes = transcript.content.text.len();
+        let text_bytes = transcript.content.len();
         let mut entries = Self::default();
         let mut has_crlf_inside = false;
         for line in transcript.lines().filter(|line| !line.text.trim().is_empty()) {
@@ -61,7 +61,7 @@ impl<'a> Entries<'a> {
             }
         }
         let order = calendar.order.unwrap_or_else(|| entries.likely_order());
-        let last_ending = transcript.content.text.rsplit_once('\n');
+        let last_ending = transcript.content.rsplit_once('\n');
         if form.has_brackets()
             && !has_crlf_inside
             && last_ending.is_some_and(|(before, _)| before.ends_with('\r'))

@@ -17,7 +17,7 @@ use eunoe_client::types::{ParticipantKind, Profile};
 use super::roles::{self, Authors};
 use super::{Selection, fields};
 use crate::chat::{Chat, Turn, is_visitor, too_long};
-use crate::decode::{self, Encoding};
+use crate::decode;
 use crate::groups::{CHAT_BYTES_MAX, Visitor};
 use crate::input::Passes;
 use crate::place::{Malformed, Place, malformed};
@@ -50,8 +50,8 @@ pub(super) enum Likeness {
     None,
 }
 
-pub(super) fn likeness(head: &[u8], encoding: Encoding) -> Likeness {
-    let text = decode::text(head, encoding).text;
+pub(super) fn likeness(head: &[u8]) -> Likeness {
+    let text = String::from_utf8_lossy(head);
     let first = text.trim_start().lines().next().unwrap_or_default();
     let has_author = |line: &str| Header::of(line).is_some_and(|header| header.author().is_some());
     let messages = text.lines().filter(|line| has_author(line)).take(2).count();
@@ -120,7 +120,7 @@ fn read_file(
 ) -> Result<Vec<Result<Chat, Failure>>, Failure> {
     let place = |line| Place::line(line).in_file(file.name);
     let no_header = |line| Err(malformed("line", NO_HEADER).at(place(line)));
-    let transcript = Transcript::read(file)?;
+    let transcript = Transcript::read(file, settings)?;
     let Some(form) = transcript.form() else {
         let first = transcript.lines().find(|line| !line.text.trim().is_empty());
         return Ok(Vec::from_iter(first.map(|line| no_header(line.number))));
@@ -216,10 +216,8 @@ impl Filling<'_, '_> {
             let turn = self.turn(entry, author, &text, chat)?;
             chat.turns.push(Turn { number, ..turn }.checked()?);
         }
-        chat.place.line = self.transcript.repaired_line.unwrap_or(1);
-        self.transcript.content.verify_for(chat)?;
         chat.place.line = first_line.unwrap_or(1);
-        Ok(())
+        decode::check_replacements(&self.transcript.content, chat)
     }
 
     fn turn(&self, entry: &Entry<'_>, author: &str, text: &str, chat: &mut Chat) -> Result<Turn, Malformed> {

@@ -72,10 +72,10 @@ fn header(form: usize, time: DateTime) -> String {
 
 fn read_with(file: &str, agents: &[&str], visitors: &[&str]) -> Result<Chat, String> {
     let owned = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
-    let settings = Settings::new(ReadOptions {
+    let settings = Settings::in_utc(ReadOptions {
         agents: owned(agents),
         visitors: owned(visitors),
-        timezone: Some(jiff::tz::TimeZone::UTC),
+
         ..ReadOptions::default()
     });
     let selection = Selection::of_file(Passes::of_bytes(file), &settings).unwrap();

@@ -6,21 +6,20 @@ use eunoe_cli_common::failure::Failure;
 
 use super::header::{Form, Header};
 use crate::chat::too_long;
-use crate::decode::{self, Decoded};
+use crate::decode;
 use crate::groups::CHAT_BYTES_MAX;
 use crate::input::Passes;
 use crate::origin::{self, FileDigest};
 use crate::place::Place;
 use crate::records::{RECORD_BYTES_MAX, oversized};
+use crate::settings::Settings;
 
 /// How many lines with a time may precede the first header, such as a title.
 const ATTEMPTS_MAX: usize = 4;
 
 /// A whole file. Its lines end with LF or CRLF.
 pub(super) struct Transcript {
-    pub(super) content: Decoded,
-    /// The first line that was not valid UTF-8.
-    pub(super) repaired_line: Option<u64>,
+    pub(super) content: String,
 }
 
 /// A line without its ending.
@@ -34,13 +33,11 @@ pub(super) struct Line<'a> {
 }
 
 impl Transcript {
-    pub(super) fn read(file: &Passes) -> Result<Self, Failure> {
+    pub(super) fn read(file: &Passes, settings: &Settings) -> Result<Self, Failure> {
         let unreadable = |error| file.failure(&error);
-        let (reader, encoding) = decode::open(file.open()?).map_err(unreadable)?;
-        let mut reader = BufReader::new(reader);
+        let mut reader = BufReader::new(decode::open(file, settings)?);
         let mut bytes = Vec::new();
-        let mut content = Decoded::default();
-        let mut repaired_line = None;
+        let mut content = String::new();
         for number in 1.. {
             let place = Place::line(number).in_file(file.name);
             bytes.clear();
@@ -48,7 +45,7 @@ impl Transcript {
             match limited.read_until(b'\n', &mut bytes).map_err(unreadable)? {
                 0 => break,
                 RECORD_BYTES_MAX => return Err(oversized().at(place)),
-                count if content.text.len() + count > CHAT_BYTES_MAX => {
+                count if content.len() + count > CHAT_BYTES_MAX => {
                     return Err(too_long("conversation", CHAT_BYTES_MAX).at(place));
                 }
                 _ => {}
@@ -58,19 +55,13 @@ impl Transcript {
                 .iter_mut()
                 .filter(|byte| **byte == b'\r')
                 .for_each(|byte| *byte = b'\n');
-            let line = decode::text(&bytes, encoding);
-            repaired_line =
-                repaired_line.or((line.is_windows_1252 || line.has_replacements).then_some(number));
-            content.append(&line);
+            content.push_str(decode::text(&bytes).map_err(|reason| reason.at(place))?);
         }
-        Ok(Self {
-            content,
-            repaired_line,
-        })
+        Ok(Self { content })
     }
 
     pub(super) fn lines(&self) -> impl Iterator<Item = Line<'_>> {
-        let all = self.content.text.as_str();
+        let all = self.content.as_str();
         let mut start = 0;
         (1..).zip(all.split_inclusive('\n')).map(move |(number, text)| {
             let line = Line {
@@ -86,7 +77,7 @@ impl Transcript {
 
     /// Returns a part of the text with LF as its line ending, and without a final one.
     pub(super) fn text(&self, start: usize, end: usize) -> String {
-        self.content.text[start..end]
+        self.content[start..end]
             .trim_end_matches(['\r', '\n'])
             .replace("\r\n", "\n")
     }
@@ -147,7 +138,7 @@ impl Transcript {
                 open = Some((line.start, header.is_some_and(|header| header.author().is_some())));
             }
         }
-        close(open, self.content.text.len());
+        close(open, self.content.len());
         let (text, ordinal) = found.unwrap_or_default();
         (text, origin::of(&digest.finish(), ordinal))
     }
