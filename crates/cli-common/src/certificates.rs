@@ -3,14 +3,13 @@
 use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use eunoe_types::pem::{self, PemError};
+use eunoe_types::pem;
 use eunoe_types::{Role, TenantId};
 use rcgen::{
     BasicConstraints, Certificate, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PublicKeyData, SanType, SerialNumber, SubjectPublicKeyInfo, date_time_ymd,
 };
 use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
 use rustls::server::ParsedCertificate;
 use sha2::{Digest as _, Sha256};
 use x509_parser::parse_x509_certificate;
@@ -64,27 +63,24 @@ impl Signer {
 
     /// Opens the authority whose certificate is the first in `cert`, or returns why it is unusable.
     pub fn from_pem(realm: &str, cert: &str, key: &str) -> Result<Self, &'static str> {
-        let not_a_key = "its key is not a private key in PEM";
+        let not_a_key = "its key is not an unencrypted private key in PEM";
         let unusable = "its certificate is not usable";
-        let key = match pem::private_key(key.as_bytes()) {
-            Ok(key) => KeyPair::from_pem(&String::from_utf8_lossy(&key.pem)).map_err(|_| not_a_key)?,
-            Err(PemError::Encrypted) => return Err("its key is encrypted; remove the passphrase"),
-            Err(_) => return Err(not_a_key),
-        };
-        let cert = pem::certificates(cert.as_bytes()).map_err(|_| unusable)?.pem;
-        let cert = &*String::from_utf8_lossy(&cert);
+        let key = pem::private_key(key.as_bytes()).map_err(|_| not_a_key)?;
+        let key = KeyPair::try_from(&key).map_err(|_| not_a_key)?;
         if pin(&public_key_in(cert).ok_or(unusable)?) != pin(&key) {
             return Err("its key is not the key of its certificate");
         }
-        let certificate = CertificateDer::from_pem_slice(cert.as_bytes()).map_err(|_| unusable)?;
+        let certificate = pem::certificates(cert.as_bytes())
+            .map_err(|_| unusable)?
+            .swap_remove(0);
         let expires = parse_x509_certificate(&certificate)
             .map(|(_, parsed)| parsed.validity().not_after)
             .map_err(|_| unusable)?;
         Ok(Self {
             realm: realm.to_owned(),
+            issuer: Issuer::from_ca_cert_der(&certificate, key).map_err(|_| unusable)?,
             certificate,
             expires,
-            issuer: Issuer::from_ca_cert_pem(cert, key).map_err(|_| unusable)?,
         })
     }
 
@@ -237,7 +233,7 @@ pub fn public_key(path: &Path) -> Result<SubjectPublicKeyInfo, Failure> {
 
 /// Returns the public key in a PEM text.
 pub fn public_key_in(text: &str) -> Option<SubjectPublicKeyInfo> {
-    let der = CertificateDer::from_pem_slice(&pem::certificates(text.as_bytes()).ok()?.pem).ok()?;
+    let der = pem::certificates(text.as_bytes()).ok()?.swap_remove(0);
     let key = ParsedCertificate::try_from(&der).ok()?.subject_public_key_info();
     SubjectPublicKeyInfo::from_der(key.as_ref()).ok()
 }

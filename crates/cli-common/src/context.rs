@@ -267,9 +267,7 @@ pub async fn auditor_client(global: &Global) -> Result<Client, Failure> {
 fn load(global: &Global, default_role: Role) -> Result<Context, Failure> {
     let (file, warnings) = ContextFile::read(&global.context)?;
     warn_once(global, warnings);
-    let context = file.for_caller(global, default_role)?;
-    warn_once(global, context.warnings());
-    Ok(context)
+    file.for_caller(global, default_role)
 }
 
 /// A command may load several contexts that share files.
@@ -327,7 +325,10 @@ mod tests {
     fn a_context_in_utf16_is_read() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("context.toml");
-        let saved: Vec<u8> = FILE.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let saved: Vec<u8> = format!("\u{feff}{FILE}")
+            .encode_utf16()
+            .flat_map(u16::to_le_bytes)
+            .collect();
         std::fs::write(&path, saved).unwrap();
         let clean: ContextFile = toml::from_str(FILE).unwrap();
         assert_eq!(ContextFile::read(&path).unwrap(), (clean, Vec::new()));

@@ -7,20 +7,14 @@ use ureq::tls::Certificate;
 
 use crate::failure::Failure;
 use crate::files;
-use crate::output::{self, Output};
 
 /// Several times the size of a system's bundle.
 const AUTHORITIES_BYTES_MAX: u64 = 1 << 20;
 
-/// Reads the authorities to trust from a PEM file, and warns about its other contents.
-pub fn file_roots(path: &Path, format: Output) -> Result<Vec<Certificate<'static>>, Failure> {
+/// Reads the authorities to trust from a PEM file.
+pub fn file_roots(path: &Path) -> Result<Vec<Certificate<'static>>, Failure> {
     let parsed = eunoe_http::parse_certificates(&files::read_at_most(path, AUTHORITIES_BYTES_MAX)?);
-    let (roots, contents) =
-        parsed.map_err(|problem| Failure::usage(format!("{} {problem}", path.display())))?;
-    for warning in contents.warnings(path.display()) {
-        output::warn(format, &warning);
-    }
-    Ok(roots)
+    parsed.map_err(|problem| Failure::usage(format!("{} {problem}", path.display())))
 }
 
 /// Returns the authorities that the system trusts.

@@ -1,8 +1,7 @@
 //! Identifies a client's or node's key by its SHA-256, from a certificate file or from hex digits.
 
-use eunoe_types::pem::{self, PemError};
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use eunoe_types::pem;
+use rustls::pki_types::PrivateKeyDer;
 use sha2::{Digest as _, Sha256};
 use x509_parser::prelude::{ASN1Time, FromDer as _, GeneralName, X509Certificate};
 
@@ -38,16 +37,16 @@ pub fn of_certificate(file: &[u8]) -> Result<Leaf, &'static str> {
     if let Some(found) = leaf(file) {
         return found.ok_or(AUTHORITY);
     }
-    let contents = pem::certificates(file).map_err(|_| {
-        let is_key = matches!(pem::private_key(file), Ok(_) | Err(PemError::Encrypted));
+    let found = pem::certificates(file).map_err(|_| {
+        let is_key = String::from_utf8_lossy(file).contains("PRIVATE KEY");
         match is_key || PrivateKeyDer::try_from(file).is_ok() {
             true => PRIVATE_KEY,
             false => NO_CERTIFICATE,
         }
     })?;
     let mut keys = Vec::new();
-    for der in CertificateDer::pem_slice_iter(&contents.pem) {
-        keys.extend(der.ok().and_then(|der| leaf(&der)).ok_or(NO_CERTIFICATE)?);
+    for der in found {
+        keys.extend(leaf(&der).ok_or(NO_CERTIFICATE)?);
     }
     keys.dedup_by_key(|leaf| leaf.key);
     match keys.pop() {
@@ -101,6 +100,8 @@ pub fn of_hex(text: &str) -> Result<TypedHash, String> {
 mod tests {
     use eunoe_types::Role;
     use rcgen::KeyPair;
+    use rustls::pki_types::CertificateDer;
+    use rustls::pki_types::pem::PemObject as _;
 
     use super::*;
     use crate::certificates::{AUTHORITY_VALIDITY, NODE_VALIDITY, Signer, generate_key, pin};
@@ -121,16 +122,17 @@ mod tests {
     #[test]
     fn the_leaf_is_found_however_the_file_was_saved() {
         let (authority, key, leaf) = issue();
-        let files: [Vec<u8>; 10] = [
+        let files: [Vec<u8>; 8] = [
             leaf.clone().into(),
             format!("\u{feff}{}", leaf.replace('\n', "\r\n")).into(),
-            leaf.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            format!("\u{feff}{leaf}")
+                .encode_utf16()
+                .flat_map(u16::to_le_bytes)
+                .collect(),
             format!("Bag Attributes\nsubject=CN = dpo\n{leaf}").into(),
-            format!("  {}", leaf.replace('\n', "\n  ")).into(),
             format!("{leaf}{authority}").into(),
             format!("{authority}{leaf}").into(),
             format!("{}{leaf}", key.serialize_pem()).into(),
-            format!("{}{leaf}", authority.trim_end()).into(),
             der(&leaf),
         ];
         for (number, file) in files.iter().enumerate() {

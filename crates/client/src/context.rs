@@ -6,8 +6,9 @@ use std::io::Read as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use eunoe_types::pem::{self, Contents, PemError};
+use eunoe_types::pem::{self, PemError};
 use eunoe_types::text_file;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use crate::ClientError;
 
@@ -32,20 +33,16 @@ pub enum Pem {
 
 impl Pem {
     /// Returns the certificates. `what` describes them in the error message.
-    pub(crate) fn certificates(&self, what: &str) -> Result<Contents, ClientError> {
+    pub(crate) fn certificates(&self, what: &str) -> Result<Vec<CertificateDer<'static>>, ClientError> {
         self.read(what, pem::certificates)
     }
 
     /// Returns the caller's private key.
-    pub(crate) fn key(&self) -> Result<Contents, ClientError> {
+    pub(crate) fn key(&self) -> Result<PrivateKeyDer<'static>, ClientError> {
         self.read(KEY, pem::private_key)
     }
 
-    fn read(
-        &self,
-        what: &str,
-        parse: fn(&[u8]) -> Result<Contents, PemError>,
-    ) -> Result<Contents, ClientError> {
+    fn read<T>(&self, what: &str, parse: fn(&[u8]) -> Result<T, PemError>) -> Result<T, ClientError> {
         let parsed = match self {
             Pem::Bytes(bytes) => parse(bytes),
             Pem::Path(path) => parse(&text_file::read_at_most(path, text_file::FILE_BYTES_MAX).map_err(
@@ -200,22 +197,6 @@ impl Context {
         }
     }
 
-    /// Returns a warning for each part of the PEM files that the client ignores, such as a second key or a
-    /// revocation list. Show them to the user. An unusable file fails [`crate::Client::connect`] instead.
-    pub fn warnings(&self) -> Vec<String> {
-        let mut files = vec![(self.ca.name(AUTHORITIES), self.ca.certificates(AUTHORITIES))];
-        if let Some(ClientCertificate { cert, key }) = &self.certificate {
-            files.extend([
-                (cert.name(CHAIN), cert.certificates(CHAIN)),
-                (key.name(KEY), key.key()),
-            ]);
-        }
-        let files = files.into_iter();
-        files
-            .flat_map(|(name, contents)| contents.unwrap_or_default().warnings(name))
-            .collect()
-    }
-
     /// Like [`Context::new`], but authenticates with a token instead of a certificate.
     pub fn with_token(
         endpoints: impl IntoIterator<Item = impl Into<String>>,
@@ -256,8 +237,8 @@ mod tests {
         for saved in [text.into_bytes(), utf16] {
             std::fs::write(&path, saved).unwrap();
             assert_eq!(
-                Pem::Path(path.clone()).certificates(CHAIN).unwrap().pem,
-                pem.as_bytes()
+                Pem::Path(path.clone()).certificates(CHAIN).unwrap(),
+                [CertificateDer::from(&b"ABC"[..])]
             );
         }
     }

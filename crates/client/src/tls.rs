@@ -2,33 +2,32 @@
 
 use std::sync::Arc;
 
-use eunoe_types::pem::PemError;
 use rustls::ClientConfig;
 use rustls::RootCertStore;
 use rustls::crypto::aws_lc_rs;
-use rustls::pki_types::pem::PemObject as _;
+
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 
 use crate::ClientError;
 use crate::certificate::ValidityError;
-use crate::context::{AUTHORITIES, CHAIN, ClientCertificate, KEY, Pem};
+use crate::context::{AUTHORITIES, CHAIN, ClientCertificate, Pem};
 
 /// The PEM data as it was read, kept to detect changes.
 #[derive(PartialEq)]
 pub(crate) struct Files {
-    ca: Vec<u8>,
+    ca: Vec<CertificateDer<'static>>,
     /// Chain and key.
-    certificate: Option<(Vec<u8>, Vec<u8>)>,
+    certificate: Option<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>)>,
 }
 
 impl Files {
     pub(crate) fn read(ca: &Pem, certificate: Option<&ClientCertificate>) -> Result<Self, ClientError> {
         let certificate = match certificate {
             None => None,
-            Some(own) => Some((own.cert.certificates(CHAIN)?.pem, own.key.key()?.pem)),
+            Some(own) => Some((own.cert.certificates(CHAIN)?, own.key.key()?)),
         };
         Ok(Self {
-            ca: ca.certificates(AUTHORITIES)?.pem,
+            ca: ca.certificates(AUTHORITIES)?,
             certificate,
         })
     }
@@ -36,14 +35,13 @@ impl Files {
     /// Returns why the caller's certificate is invalid at `time`, or `None` if it is valid.
     pub(crate) fn validity_error(&self, time: UnixTime) -> Option<ValidityError> {
         let (chain, _) = self.certificate.as_ref()?;
-        let own = CertificateDer::from_pem_slice(chain).ok()?;
-        ValidityError::of(&own, time)
+        ValidityError::of(chain.first()?, time)
     }
 
     /// Builds the configuration that connections share.
     pub(crate) fn config(&self) -> Result<Arc<ClientConfig>, ClientError> {
         let mut roots = RootCertStore::empty();
-        for certificate in certificates(&self.ca, AUTHORITIES)? {
+        for certificate in self.ca.iter().cloned() {
             roots
                 .add(certificate)
                 .map_err(|error| unusable(AUTHORITIES, &error))?;
@@ -54,26 +52,13 @@ impl Files {
             .with_root_certificates(roots);
         let mut config = match &self.certificate {
             None => builder.with_no_client_auth(),
-            Some((chain, key)) => {
-                let chain = certificates(chain, CHAIN)?;
-                let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| undecodable(KEY))?;
-                builder
-                    .with_client_auth_cert(chain, key)
-                    .map_err(|error| unusable(CHAIN, &error))?
-            }
+            Some((chain, key)) => builder
+                .with_client_auth_cert(chain.clone(), key.clone_key())
+                .map_err(|error| unusable(CHAIN, &error))?,
         };
         config.alpn_protocols = vec![b"h2".to_vec()];
         Ok(Arc::new(config))
     }
-}
-
-fn certificates(pem: &[u8], what: &str) -> Result<Vec<CertificateDer<'static>>, ClientError> {
-    let found: Result<_, _> = CertificateDer::pem_slice_iter(pem).collect();
-    found.map_err(|_| undecodable(what))
-}
-
-fn undecodable(what: &str) -> ClientError {
-    ClientError::bad_context(format!("{what} {}", PemError::Undecodable))
 }
 
 fn unusable(what: &str, error: &rustls::Error) -> ClientError {

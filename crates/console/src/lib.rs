@@ -110,8 +110,8 @@ pub async fn run(global: &Global, arguments: ConsoleArgs) -> Result<(), Failure>
         .map(|_| gate.origin.replacen("http", "https", 1));
     gate = gate.at(arguments.public_url.or(own));
     let has_tls = gate.origin.starts_with("https:");
-    let sign_in = Provider::new(arguments.provider, &gate.origin, global.output)?
-        .map(|provider| SignIn::new(provider, has_tls));
+    let sign_in =
+        Provider::new(arguments.provider, &gate.origin)?.map(|provider| SignIn::new(provider, has_tls));
     if sign_in.is_some() {
         gate.remove_key();
     }

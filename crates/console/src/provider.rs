@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use clap::Args;
 use eunoe_cli_common::failure::Failure;
-use eunoe_cli_common::output::Output;
 use eunoe_cli_common::{files, https};
 use oauth2::basic::{
     BasicErrorResponse, BasicErrorResponseType, BasicRevocationErrorResponse,
@@ -134,7 +133,7 @@ fn is_secure(url: &Url) -> bool {
 
 impl Provider {
     /// Returns the provider that the options name, if any, for a console at `origin`. It makes no call.
-    pub(crate) fn new(options: ProviderArgs, origin: &str, output: Output) -> Result<Option<Self>, Failure> {
+    pub(crate) fn new(options: ProviderArgs, origin: &str) -> Result<Option<Self>, Failure> {
         let (Some(issuer), Some(id)) = (options.oidc_issuer, options.oidc_client_id) else {
             return Ok(None);
         };
@@ -149,7 +148,7 @@ impl Provider {
             )
         })?;
         let roots = match (&options.oidc_ca_file, url.scheme()) {
-            (Some(path), _) => https::file_roots(path, output)?,
+            (Some(path), _) => https::file_roots(path)?,
             (None, "https") => https::system_roots()?,
             (None, _) => Vec::new(),
         };

@@ -9,6 +9,7 @@ use axum::http::{Method, Uri};
 use axum::response::{AppendHeaders, IntoResponse as _, Redirect, Response};
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use cookie::{Cookie, SameSite};
 use eunoe_cli_common::encoding::{hex, random};
 use eunoe_cli_common::options::Global;
 use sha2::{Digest as _, Sha256};
@@ -81,33 +82,26 @@ impl SignIn {
     }
 
     fn cookie<'a>(&self, request: &'a Parts, name: &str) -> Option<&'a str> {
+        let name = format!("{}{name}", self.prefix());
         let headers = request
             .headers
             .get_all(COOKIE)
             .into_iter()
             .filter_map(|header| header.to_str().ok());
-        let mut cookies = headers.flat_map(|header| header.split(';'));
-        cookies.find_map(|cookie| {
-            cookie
-                .trim()
-                .strip_prefix(self.prefix())?
-                .strip_prefix(name)?
-                .strip_prefix('=')
-        })
+        let mut cookies = headers.flat_map(Cookie::split_parse).flatten();
+        cookies.find(|cookie| cookie.name() == name)?.value_raw()
     }
 
     /// Redirects, and sets cookies with their lifetimes.
     fn redirect(&self, to: &str, cookies: &[(&str, &str, Duration)]) -> Response {
-        let prefix = self.prefix();
-        let secure = if self.has_tls { "; Secure" } else { "" };
         let headers = cookies.iter().map(|(name, value, lifetime)| {
-            (
-                SET_COOKIE,
-                format!(
-                    "{prefix}{name}={value}; Max-Age={}; Path=/; HttpOnly; SameSite=Lax{secure}",
-                    lifetime.as_secs()
-                ),
-            )
+            let cookie = Cookie::build((format!("{}{name}", self.prefix()), *value))
+                .max_age((*lifetime).try_into().unwrap_or_default())
+                .path("/")
+                .http_only(true)
+                .same_site(SameSite::Lax)
+                .secure(self.has_tls);
+            (SET_COOKIE, cookie.to_string())
         });
         (AppendHeaders(headers), Redirect::to(to)).into_response()
     }

@@ -11,8 +11,7 @@ use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::files;
 use eunoe_types::pem;
 use rustls::ServerConfig;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
@@ -35,12 +34,9 @@ fn acceptor([cert, key]: &[PathBuf; 2]) -> Result<TlsAcceptor, Failure> {
         Failure::usage(format!("{} {problem}", path.display()))
     };
     let chain = pem::certificates(&files::read_bytes(cert)?).map_err(|problem| unusable(cert, &problem))?;
-    let chain = CertificateDer::pem_slice_iter(&chain.pem)
-        .collect::<Result<_, _>>()
-        .map_err(|_| unusable(cert, &"is not a certificate chain"))?;
+
     let secret = pem::private_key(&files::read_bytes(key)?).map_err(|problem| unusable(key, &problem))?;
-    let secret =
-        PrivateKeyDer::from_pem_slice(&secret.pem).map_err(|_| unusable(key, &"is not a private key"))?;
+
     let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()
         .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, secret));

@@ -31,11 +31,6 @@ pub(crate) fn decode_hash(text: &str) -> Option<Hash> {
     decode_base64(text)?.try_into().ok()
 }
 
-/// Lower-case hexadecimal.
-pub(crate) fn encode_hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 /// Parses the realm from a log's origin, which is `eunoe/` followed by 32 lower-case hexadecimal digits.
 /// Restored data continues in a new log, whose origin ends with `/` and the incarnation number, starting at
 /// 2.
@@ -55,7 +50,7 @@ pub(crate) fn decode_origin(origin: &str) -> Option<([u8; 16], u64)> {
     };
     let realm = u128::from_str_radix(digits, 16).ok()?.to_be_bytes();
     // Compared as text, so that only the canonical encoding is accepted.
-    (encode_hex(&realm) == digits).then_some((realm, incarnation))
+    (hex::encode(realm) == digits).then_some((realm, incarnation))
 }
 
 /// Whether the text contains a control character that signed notes forbid: any below U+0020 except newline.

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_types::pem;
 pub use eunoe_types::pem::PemError;
-use eunoe_types::pem::{self, Contents};
 use ureq::Agent;
 use ureq::config::ConfigBuilder;
-use ureq::tls::{Certificate, PemItem, RootCerts, TlsConfig, parse_pem};
+use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use ureq::typestate::AgentScope;
 
 /// Returns the settings of a client that trusts only `roots` and treats no status as an error. `timeout`
@@ -27,16 +27,13 @@ pub fn agent(roots: Vec<Certificate<'static>>, timeout: Duration) -> ConfigBuild
         .proxy(None)
 }
 
-/// Returns the certificates in a PEM file, and the file's contents, which state what else it has.
-pub fn parse_certificates(file: &[u8]) -> Result<(Vec<Certificate<'static>>, Contents), PemError> {
-    let contents = pem::certificates(file)?;
-    let mut certificates = Vec::new();
-    for item in parse_pem(&contents.pem) {
-        if let PemItem::Certificate(certificate) = item.map_err(|_| PemError::Undecodable)? {
-            certificates.push(certificate);
-        }
-    }
-    Ok((certificates, contents))
+/// Returns the certificates in a PEM file.
+pub fn parse_certificates(file: &[u8]) -> Result<Vec<Certificate<'static>>, PemError> {
+    let found = pem::certificates(file)?;
+    Ok(found
+        .iter()
+        .map(|der| Certificate::from_der(der).to_owned())
+        .collect())
 }
 
 /// Returns the authorities that the system trusts.

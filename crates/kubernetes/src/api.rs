@@ -91,10 +91,7 @@ fn connect() -> Result<Client, Failure> {
         true => format!("https://[{host}]:{port}"),
         false => format!("https://{host}:{port}"),
     };
-    let roots = https::file_roots(
-        &Path::new(ACCOUNT).join("ca.crt"),
-        eunoe_cli_common::output::Output::Text,
-    )?;
+    let roots = https::file_roots(&Path::new(ACCOUNT).join("ca.crt"))?;
     let mut config = Config::new(server.parse().map_err(|_| outside())?);
     config.root_cert = Some(roots.iter().map(|root| root.der().to_vec()).collect());
     // The kubelet replaces the token periodically, and kube reads the file again every minute.

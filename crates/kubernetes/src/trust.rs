@@ -3,7 +3,6 @@
 use eunoe_cli_common::failure::Failure;
 use eunoe_types::Role;
 use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
 use x509_parser::parse_x509_certificate;
 
 use super::issuer::{Holder, Issuer};
@@ -78,11 +77,13 @@ pub(super) fn contains(bundle: &str, chain: &str) -> bool {
     };
     let [bundle, chain] =
         [bundle, chain].map(|text| eunoe_types::pem::certificates(text.as_bytes()).unwrap_or_default());
-    let bundle = CertificateDer::pem_slice_iter(&bundle.pem).flatten();
-    let first = CertificateDer::from_pem_slice(&chain.pem)
-        .ok()
-        .and_then(name_and_key);
-    first.is_some_and(|first| bundle.filter_map(name_and_key).any(|each| each == first))
+    let first = chain.into_iter().next().and_then(name_and_key);
+    first.is_some_and(|first| {
+        bundle
+            .into_iter()
+            .filter_map(name_and_key)
+            .any(|each| each == first)
+    })
 }
 
 #[cfg(test)]

@@ -68,7 +68,7 @@ impl Webhook {
     ) -> Result<Self, Failure> {
         let address = parse_url(url).map_err(|problem| Failure::usage(format!("--url {problem}")))?;
         let roots = match ca_file {
-            Some(path) => https::file_roots(path, format)?,
+            Some(path) => https::file_roots(path)?,
             None if address.uri.scheme_str() == Some("https") => https::system_roots()?,
             None => Vec::new(),
         };

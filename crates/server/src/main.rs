@@ -122,14 +122,14 @@ fn check_config(path: &Path) -> Outcome {
         .map(Issuer::load)
         .collect::<Result<Vec<_>, _>>()?;
     RevokedFile::load(&config.tls, &Revocations::default())?;
+    tls::check_other_authorities(&config)?;
     if let Some(backup) = &config.backup {
         backup.check_key_files()?;
     }
     if let eunoe_cluster::config::VaultConfig::Transit(options, _) = &config.vault {
         options.check()?;
     }
-    let warnings = tls::ignored_in_files(&config).into_iter();
-    let warnings = warnings.chain(issuers.iter().flat_map(Issuer::warnings));
+    let warnings = issuers.iter().flat_map(Issuer::warnings);
     for warning in warnings.chain(config.vault.warning().map(String::from)) {
         eprintln!("eunoed: warning: {warning}");
     }

@@ -11,7 +11,6 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use eunoe_types::Fault;
-use rustix::fs::FlockOperation;
 
 /// File size from which freeing the blocks can noticeably stall the disk.
 const LARGE_BYTES: u64 = 1 << 20;
@@ -202,11 +201,7 @@ impl DirLock {
             .write(true)
             .truncate(false)
             .open(&path);
-        Self::lock(
-            options.map_err(fault("open", &path))?,
-            &path,
-            FlockOperation::NonBlockingLockExclusive,
-        )
+        Self::lock(options.map_err(fault("open", &path))?, &path, File::try_lock)
     }
 
     /// Takes a shared lock without writing anything. Returns `None` if the directory was never locked.
@@ -215,12 +210,12 @@ impl DirLock {
         match File::open(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(fault("open", &path)(error)),
-            Ok(file) => Self::lock(file, &path, FlockOperation::NonBlockingLockShared).map(Some),
+            Ok(file) => Self::lock(file, &path, File::try_lock_shared).map(Some),
         }
     }
 
-    fn lock(file: File, path: &Path, how: FlockOperation) -> Result<Self, Fault> {
-        rustix::fs::flock(&file, how)
+    fn lock(file: File, path: &Path, how: fn(&File) -> Result<(), fs::TryLockError>) -> Result<Self, Fault> {
+        how(&file)
             .map_err(|error| fault("lock (is another process using the directory?)", path)(error.into()))?;
         Ok(Self { _file: file })
     }

@@ -10,8 +10,6 @@ use std::path::Path;
 pub const FILE_BYTES_MAX: u64 = 64 << 20;
 
 const BOM: &[u8] = "\u{feff}".as_bytes();
-/// A byte that never occurs in UTF-8.
-const INVALID: u8 = 0xff;
 
 /// Reads a whole file. A longer one fails with [`io::ErrorKind::FileTooLarge`], and is not read unless it is a stream.
 pub fn read_at_most(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
@@ -48,15 +46,15 @@ pub fn explain(text: &str, offset: usize, message: &str) -> String {
     }
 }
 
-/// Converts UTF-16 to UTF-8, removes byte order marks and turns line endings into line feeds. Invalid text
-/// stays invalid. The result is the only copy that is made, so a caller can zeroize it.
+/// Converts to UTF-8 what a byte order mark declares as UTF-16, removes those marks and turns line endings into line
+/// feeds. Invalid text stays invalid. Of UTF-8, the result is the only copy that is made, so a caller can zeroize it.
 pub fn normalize(bytes: &[u8]) -> Vec<u8> {
-    // These files start with an ASCII character, so in UTF-16 exactly one of the first two bytes is zero.
-    let mut text = match bytes {
-        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => from_utf16(bytes, u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => from_utf16(bytes, u16::from_be_bytes),
-        _ => bytes.to_vec(),
+    let converted = match bytes {
+        [0xff, 0xfe, ..] => String::from_utf16le(bytes).ok(),
+        [0xfe, 0xff, ..] => String::from_utf16be(bytes).ok(),
+        _ => None,
     };
+    let mut text = converted.map_or_else(|| bytes.to_vec(), String::into_bytes);
     let mut read = 0_usize;
     let mut written = 0_usize;
     while let Some(&byte) = text.get(read) {
@@ -76,27 +74,14 @@ pub fn normalize(bytes: &[u8]) -> Vec<u8> {
 
 /// Like [`normalize`], but fails with the number of the first line that is not valid text.
 pub fn decode(bytes: &[u8]) -> io::Result<String> {
-    String::from_utf8(normalize(bytes)).map_err(|error| {
-        let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
-        let line = valid.split(|byte| *byte == b'\n').count();
-        let problem = format!("line {line} is neither UTF-8 nor UTF-16: save the file as UTF-8");
-        io::Error::new(io::ErrorKind::InvalidData, problem)
-    })
-}
-
-fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Vec<u8> {
-    // Two bytes become at most three, so the buffer is never reallocated.
-    let mut text = Vec::with_capacity(bytes.len() / 2 * 3 + 1);
-    let (pairs, rest) = bytes.as_chunks();
-    let is_cut = !rest.is_empty();
-    for decoded in char::decode_utf16(pairs.iter().copied().map(unit)) {
-        match decoded {
-            Ok(c) => text.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
-            Err(_) => text.push(INVALID),
-        }
+    let text = normalize(bytes);
+    // A zero byte reveals UTF-16 without a mark.
+    let is_invalid = |line: &[u8]| line.contains(&0) || str::from_utf8(line).is_err();
+    if let Some(index) = text.split(|byte| *byte == b'\n').position(is_invalid) {
+        let problem = format!("line {} is not UTF-8: save the file as UTF-8", index + 1);
+        return Err(io::Error::new(io::ErrorKind::InvalidData, problem));
     }
-    text.extend(is_cut.then_some(INVALID));
-    text
+    String::from_utf8(text).map_err(io::Error::other)
 }
 
 #[cfg(test)]
@@ -124,13 +109,12 @@ mod tests {
     fn every_way_to_save_a_file_gives_the_same_text() {
         let clean = "a = \"K\u{f6}ln \u{1f600}\"\n\nb = 2\n";
         for ending in ["\n", "\r\n", "\r"] {
-            for mark in ["", "\u{feff}"] {
-                let text = format!("{mark}{}", clean.replace('\n', ending));
-                let little: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
-                let big: Vec<u8> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
-                for saved in [text.into_bytes(), little, big] {
-                    assert_eq!(decode(&saved).unwrap(), clean);
-                }
+            let plain = clean.replace('\n', ending);
+            let text = format!("\u{feff}{plain}");
+            let little: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+            let big: Vec<u8> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
+            for saved in [plain.into_bytes(), text.into_bytes(), little, big] {
+                assert_eq!(decode(&saved).unwrap(), clean);
             }
         }
     }
@@ -143,9 +127,13 @@ mod tests {
 
     #[test]
     fn invalid_text_is_refused_with_its_line() {
-        for saved in [&b"a\r\nK\xf6ln"[..], b"a\0\n\0b", b"a\0\n\0\x3d\xd8"] {
+        for (saved, line) in [
+            (&b"a\r\nK\xf6ln"[..], 2),
+            (b"a\0\n\0", 1),
+            (b"\xff\xfea\0\x3d\xd8", 1),
+        ] {
             let error = decode(saved).unwrap_err().to_string();
-            assert!(error.starts_with("line 2 is neither"), "{error}");
+            assert!(error.starts_with(&format!("line {line} is not UTF-8")), "{error}");
         }
     }
 }

@@ -1,15 +1,8 @@
 //! Formats values for a verdict. The rest of the command line uses the same forms.
 
-use std::fmt::Write as _;
-
 /// Encodes bytes as lower-case hex.
 pub fn hex(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len() * 2);
-    for byte in bytes {
-        // Writing to a String cannot fail.
-        let _ = write!(text, "{byte:02x}");
-    }
-    text
+    hex::encode(bytes)
 }
 
 /// Joins values with spaces.

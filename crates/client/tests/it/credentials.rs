@@ -1,6 +1,5 @@
 //! Certificates and tokens: what the client presents to a node, and how it reloads changed files.
 
-use std::assert_matches;
 use std::fs;
 use std::ops::Range;
 use std::time::Duration;
@@ -253,22 +252,17 @@ async fn a_malformed_token_is_rejected_without_revealing_it() {
 }
 
 #[tokio::test]
-async fn joined_files_are_read_whole_and_ignored_parts_are_reported() {
+async fn joined_files_are_read_whole() {
     let cluster = Cluster::start(1).await;
     let mut context = cluster.context();
     let own = context.certificate.take().unwrap();
-    let joined =
-        |first: Pem, second: Pem| Pem::Bytes([bytes(first).trim_ascii_end(), &bytes(second)].concat());
+    let joined = |first: Pem, second: Pem| Pem::Bytes([bytes(first), bytes(second)].concat());
     let other = Authority::new().context(&[]);
     context.ca = joined(other.ca, context.ca);
     let both = joined(own.cert, own.key);
     let key = joined(both.clone(), other.certificate.unwrap().key);
     context.certificate = Some(ClientCertificate { cert: both, key });
-    let warnings = context.warnings();
-    assert_matches!(
-        &warnings[..], [only] if only.ends_with("has a second private key"),
-        "{warnings:?}"
-    );
+
     let client = Client::connect(context).await.unwrap();
     client.append(message("c", "one")).await.unwrap();
 }

@@ -280,7 +280,10 @@ fn a_file_in_utf16_is_read() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("eunoe.toml");
     let text = format!("\u{feff}{}", GOOD.replace('\n', "\r\n"));
-    let saved: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let saved: Vec<u8> = format!("\u{feff}{text}")
+        .encode_utf16()
+        .flat_map(u16::to_le_bytes)
+        .collect();
     std::fs::write(&path, saved).unwrap();
     assert_eq!(Config::load(&path).unwrap().data_dir, Path::new("/var/lib/eunoe"));
 }

@@ -1,7 +1,7 @@
 //! The annex of a receipt: which recipients have acknowledged the erasure (GDPR Art. 19).
 
 use super::{LoggedError, LoggedStatement, text};
-use crate::encoding::{encode_base64, encode_hex};
+use crate::encoding::encode_base64;
 use crate::json::Object;
 use crate::receipt::Receipt;
 
@@ -107,7 +107,7 @@ impl LoggedStatement for Annex {
         let recipients: Vec<String> = self.recipients.iter().map(AnnexRecipient::to_json).collect();
         format!(
             r#"{{"erasure":"{}","recipients":[{}],"salt":"{}"}}"#,
-            encode_hex(&self.erasure),
+            hex::encode(self.erasure),
             recipients.join(","),
             encode_base64(&self.salt)
         )

@@ -1,7 +1,7 @@
 //! The record of a controller's compliance document, such as a processor agreement.
 
 use super::{LoggedError, LoggedStatement, text};
-use crate::encoding::{encode_base64, encode_hex};
+use crate::encoding::encode_base64;
 use crate::json::Object;
 
 /// What a DPO recorded about a document. Times are milliseconds since 1970. It shows which file was recorded
@@ -46,7 +46,7 @@ impl LoggedStatement for DocumentRecord {
             ("recorded_ms", self.recorded_ms.to_string()),
             ("revoked_ms", self.revoked_ms.to_string()),
             ("salt", quoted(&encode_base64(&self.salt))),
-            ("sha256", quoted(&encode_hex(&self.sha256))),
+            ("sha256", quoted(&hex::encode(self.sha256))),
             ("tenant", quoted(&self.tenant)),
             ("title", quoted(&self.title)),
         ];

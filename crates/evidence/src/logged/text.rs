@@ -19,11 +19,7 @@ pub(super) fn decode(object: &Object<'_>, name: &str) -> Result<String, LoggedEr
 
 /// Reads a field of hex digits.
 pub(super) fn hex<const N: usize>(object: &Object<'_>, name: &str) -> Result<[u8; N], LoggedError> {
-    let digits = object.text(name)?;
     let mut bytes = [0; N];
-    for (at, byte) in bytes.iter_mut().enumerate() {
-        let pair = digits.get(2 * at..2 * at + 2).ok_or(LoggedError::Field)?;
-        *byte = u8::from_str_radix(pair, 16).map_err(|_| LoggedError::Field)?;
-    }
+    hex::decode_to_slice(object.text(name)?, &mut bytes).map_err(|_| LoggedError::Field)?;
     Ok(bytes)
 }

@@ -5,7 +5,6 @@
 
 use std::fmt;
 
-use crate::encoding::encode_hex;
 use crate::json::JsonError;
 use crate::leaf::AttestationError;
 use crate::log_keys::LogKeyError;
@@ -58,25 +57,25 @@ pub enum Problem {
     #[error(transparent)]
     LogKey(LogKeyError),
     /// A key was created twice.
-    #[error("the key with commitment {} is created a second time", encode_hex(.0))]
+    #[error("the key with commitment {} is created a second time", hex::encode(.0))]
     CreatedTwice([u8; 32]),
     /// An erased key is in use again.
-    #[error("the key with commitment {} was erased, but is in use again", encode_hex(.0))]
+    #[error("the key with commitment {} was erased, but is in use again", hex::encode(.0))]
     Returned([u8; 32]),
     /// A key is erased twice.
-    #[error("the key with commitment {} is erased a second time", encode_hex(.0))]
+    #[error("the key with commitment {} is erased a second time", hex::encode(.0))]
     ErasedTwice([u8; 32]),
     /// A key is erased without an erasure request that is fenced and not cancelled.
-    #[error("the key with commitment {} is erased without a valid erasure request", encode_hex(.0))]
+    #[error("the key with commitment {} is erased without a valid erasure request", hex::encode(.0))]
     NotAskedFor([u8; 32]),
     /// A key that was never created is fenced or erased.
-    #[error("the key with commitment {} was never created", encode_hex(.0))]
+    #[error("the key with commitment {} was never created", hex::encode(.0))]
     NeverCreated([u8; 32]),
     /// The erased key differs from the one that was created.
-    #[error("the key erased under commitment {} is not the key that was created under it", encode_hex(.0))]
+    #[error("the key erased under commitment {} is not the key that was created under it", hex::encode(.0))]
     OtherKey([u8; 32]),
     /// An existing key is created again, under a commitment to a different owner.
-    #[error("the key with commitment {} already exists under another commitment", encode_hex(.0))]
+    #[error("the key with commitment {} already exists under another commitment", hex::encode(.0))]
     SameKey([u8; 32]),
     /// An epoch reuses an earlier root key, so a holder that destroyed its old share still has one.
     #[error("epoch {epoch} reuses an earlier root key, so that key was not destroyed")]
@@ -285,7 +284,7 @@ impl Problem {
             | Self::NotAskedFor(key)
             | Self::NeverCreated(key)
             | Self::OtherKey(key)
-            | Self::SameKey(key) => vec![("commitment", encode_hex(key))],
+            | Self::SameKey(key) => vec![("commitment", hex::encode(key))],
             Self::SameRoot { epoch } => vec![("epoch", epoch.to_string())],
             Self::NotRaised { said, version } => {
                 vec![("claimed", said.to_string()), ("current", version.to_string())]

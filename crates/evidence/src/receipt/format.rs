@@ -8,7 +8,7 @@ use super::{
     Grade, RECEIPT_BYTES_MAX, RECEIPT_ENTRIES_MAX, ROLES, Receipt, ReceiptEntry, ReceiptError, ReceiptFacts,
     check_order,
 };
-use crate::encoding::{decode_realm, encode_base64, encode_hex};
+use crate::encoding::{decode_realm, encode_base64};
 use crate::json::{Object, Value};
 use crate::leaf::{Kind, VaultClass, role_of};
 use crate::proof::Proof;
@@ -74,7 +74,7 @@ impl Receipt {
         constant(&receipt, "format", FORMAT)?;
         let origin = receipt.text("origin")?;
         let realm = decode_realm(origin).ok_or(ReceiptError::Realm)?;
-        constant(&receipt, "realm", &encode_hex(&realm))?;
+        constant(&receipt, "realm", &hex::encode(realm))?;
         let facts = facts(&receipt)?;
         let entries = receipt.objects("entries")?;
         if entries.len() > RECEIPT_ENTRIES_MAX {
@@ -170,7 +170,7 @@ impl fmt::Display for Receipt {
         )?;
         write!(f, ",\"origin\":\"{}\"", self.origin)?;
         write!(f, ",\"policy_sha256\":\"{}\"", encode_base64(&self.policy_sha256))?;
-        write!(f, ",\"realm\":\"{}\"", encode_hex(&self.realm))?;
+        write!(f, ",\"realm\":\"{}\"", hex::encode(self.realm))?;
         write!(
             f,
             ",\"request\":\"{}\",\"status\":\"{}\"",

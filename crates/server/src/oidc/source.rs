@@ -55,9 +55,7 @@ impl Source {
         let roots = match &config.jwks_ca_file {
             Some(path) => {
                 let file = reload::read(path, AUTHORITIES_BYTES_MAX).map_err(|_| KeySetError::Authorities)?;
-                eunoe_http::parse_certificates(&file)
-                    .map_err(|_| KeySetError::Authorities)?
-                    .0
+                eunoe_http::parse_certificates(&file).map_err(|_| KeySetError::Authorities)?
             }
             None => eunoe_http::system_roots(),
         };

@@ -11,7 +11,6 @@ use eunoe_cluster::custody::share_cleanup;
 use eunoe_cluster::data_dir::{LOG_DIR, STATE_DIR};
 use eunoe_store::{LogEngine as _, RocksOptions, RocksStates, SegmentLog, SegmentLogOptions};
 use eunoe_types::{Fault, GroupId};
-use rustix::fs::FlockOperation;
 
 use super::stage::{STAGE_DRAFT, STAGE_FILE, Stage};
 use super::{RestoreError, Restored};
@@ -121,9 +120,9 @@ impl Target {
 
 fn lock(root: &Path) -> Result<File, RestoreError> {
     let opened = File::open(root).map_err(|error| Fault::io(format!("open {}", root.display()), error))?;
-    match rustix::fs::flock(&opened, FlockOperation::NonBlockingLockExclusive) {
+    match opened.try_lock() {
         Ok(()) => Ok(opened),
-        Err(rustix::io::Errno::WOULDBLOCK) => Err(RestoreError::InProgress(root.to_owned())),
+        Err(fs::TryLockError::WouldBlock) => Err(RestoreError::InProgress(root.to_owned())),
         Err(error) => Err(Fault::io("lock the data directory", error.into()).into()),
     }
 }

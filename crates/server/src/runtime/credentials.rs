@@ -12,7 +12,7 @@ use crate::tls;
 const WAIT_MAX: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Waits for a limited time until no such file is missing or empty, and warns about ignored contents.
+/// Waits for a limited time until no such file is missing or empty.
 /// Loading a file reports what is still wrong with it.
 pub(super) async fn wait(config: &Config) {
     let mut files = vec![&config.tls.ca, &config.tls.cert, &config.tls.key];
@@ -26,8 +26,5 @@ pub(super) async fn wait(config: &Config) {
         while is_absent(file) && Instant::now() < deadline {
             sleep(POLL_INTERVAL).await;
         }
-    }
-    for warning in tls::ignored_in_files(config) {
-        tracing::warn!("{warning}");
     }
 }

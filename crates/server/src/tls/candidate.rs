@@ -6,7 +6,7 @@ use eunoe_cluster::identity::peer::{IdentityError, PeerIdentity};
 use eunoe_types::Realm;
 use rustls::CertificateError;
 use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
+
 use sha2::{Digest as _, Sha256};
 
 use super::{TlsMaterial, identity};
@@ -59,7 +59,5 @@ fn chain(pem: &str) -> Result<Vec<CertificateDer<'static>>, IdentityError> {
     if pem.len() > CERTIFICATE_BYTES_MAX {
         return Err(IdentityError::Malformed);
     }
-    let contents = eunoe_types::pem::certificates(pem.as_bytes()).map_err(|_| IdentityError::Malformed)?;
-    let chain = CertificateDer::pem_slice_iter(&contents.pem).collect::<Result<_, _>>();
-    chain.map_err(|_| IdentityError::Malformed)
+    eunoe_types::pem::certificates(pem.as_bytes()).map_err(|_| IdentityError::Malformed)
 }

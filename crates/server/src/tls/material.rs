@@ -17,7 +17,7 @@ use sha2::{Digest as _, Sha256};
 use tokio::sync::watch;
 
 use super::authorities::{Authorities, Authority};
-use super::pem_file::{self, PemFile, PemFileError};
+use super::pem_file::{PemFile, PemFileError};
 use super::verifier::verify_server;
 use super::{identity, trust};
 use crate::data_files;
@@ -172,9 +172,7 @@ impl TlsMaterial {
         match parsed {
             Ok(loaded) => {
                 self.inner.current.send_replace(Arc::new(loaded));
-                for warning in pem_file::ignored_in_tls(&self.inner.config) {
-                    tracing::warn!("{warning}");
-                }
+
                 Ok(ReloadOutcome::Reloaded)
             }
             Err(_) if same => Ok(ReloadOutcome::StillInvalid),

@@ -42,4 +42,4 @@ pub use identity::{ClientConnection, ClientIdentity, TenantScope, spki_sha256};
 pub use incoming::{Acceptor, ConnectionIdentity, HandshakeLimits, Incoming};
 pub use material::{TlsError, TlsMaterial};
 pub(crate) use pem_file::other_authorities;
-pub use pem_file::{PemFileError, ignored_in_files};
+pub use pem_file::{PemFileError, check_other_authorities};

@@ -2,9 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use eunoe_cluster::config::{Config, TlsConfig, VaultConfig};
-use eunoe_types::pem::{self, Contents, PemError};
-use rustls::pki_types::pem::PemObject as _;
+use eunoe_cluster::config::{Config, VaultConfig};
+use eunoe_types::pem::{self, PemError};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use crate::reload::{self, Unreadable};
@@ -38,44 +37,19 @@ impl PemFile {
     }
 
     pub(super) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, PemFileError> {
-        let found: Result<_, _> =
-            CertificateDer::pem_slice_iter(&self.parse(pem::certificates)?.pem).collect();
-        found.map_err(|_| self.invalid(PemError::Undecodable))
+        self.parse(pem::certificates)
     }
 
     pub(super) fn key(&self) -> Result<PrivateKeyDer<'static>, PemFileError> {
-        PrivateKeyDer::from_pem_slice(&self.parse(pem::private_key)?.pem)
-            .map_err(|_| self.invalid(PemError::Undecodable))
+        self.parse(pem::private_key)
     }
 
-    fn parse(&self, parse: Parser) -> Result<Contents, PemFileError> {
+    fn parse<T>(&self, parse: fn(&[u8]) -> Result<T, PemError>) -> Result<T, PemFileError> {
         match &self.bytes {
-            Ok(bytes) => parse(bytes).map_err(|problem| self.invalid(problem)),
+            Ok(bytes) => parse(bytes).map_err(|problem| PemFileError::Contents(self.path.clone(), problem)),
             Err(problem) => Err(PemFileError::Unreadable(self.path.clone(), *problem)),
         }
     }
-
-    fn invalid(&self, problem: PemError) -> PemFileError {
-        PemFileError::Contents(self.path.clone(), problem)
-    }
-}
-
-type Parser = fn(&[u8]) -> Result<Contents, PemError>;
-
-/// Loading the file reports why it is unusable.
-fn ignored_in(path: &Path, parse: Parser) -> Vec<String> {
-    let contents = PemFile::read(path).parse(parse);
-    contents.unwrap_or_default().warnings(path.display())
-}
-
-/// Returns a warning for each part of the node's own files that it ignores.
-pub(super) fn ignored_in_tls(config: &TlsConfig) -> Vec<String> {
-    [
-        ignored_in(&config.ca, pem::certificates),
-        ignored_in(&config.cert, pem::certificates),
-        ignored_in(&config.key, pem::private_key),
-    ]
-    .concat()
 }
 
 /// The CA files for clients, the witnesses and the key server.
@@ -89,9 +63,8 @@ pub(crate) fn other_authorities(config: &Config) -> Vec<&PathBuf> {
     files
 }
 
-/// Returns a warning for each part of any PEM file in the configuration that the node ignores.
-pub fn ignored_in_files(config: &Config) -> Vec<String> {
-    let others = other_authorities(config).into_iter();
-    let others = others.flat_map(|path| ignored_in(path, pem::certificates));
-    ignored_in_tls(&config.tls).into_iter().chain(others).collect()
+/// Fails if a CA file for clients, a witness or the key server is unusable.
+pub fn check_other_authorities(config: &Config) -> Result<(), PemFileError> {
+    let mut files = other_authorities(config).into_iter();
+    files.try_for_each(|path| PemFile::read(path).certificates().map(drop))
 }

@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{Advice, FallocateFlags, FlockOperation, OFlags};
+use rustix::fs::{Advice, FallocateFlags, OFlags};
 use zeroize::Zeroize;
 
 use super::layout::{BLOCK_BYTES, FILE_BYTES, HEADER_OFFSETS};
@@ -95,9 +95,9 @@ impl Disk {
             }
             opened => opened.map_err(VaultError::io("opening the vault's file"))?,
         };
-        match rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive) {
+        match file.try_lock() {
             Ok(()) => {}
-            Err(rustix::io::Errno::WOULDBLOCK) => return Err(VaultError::InUse),
+            Err(std::fs::TryLockError::WouldBlock) => return Err(VaultError::InUse),
             Err(error) => return Err(VaultError::io("locking the vault's file")(error)),
         }
         finish_creation(path, &file)?;

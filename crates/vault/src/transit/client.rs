@@ -231,7 +231,7 @@ fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, VaultError> {
     File::open(path)
         .and_then(|file| file.take(CA_BYTES_MAX).read_to_end(&mut pem))
         .map_err(VaultError::io("reading the CA file"))?;
-    let (certificates, _) = eunoe_http::parse_certificates(&pem).map_err(VaultError::BadAuthorities)?;
+    let certificates = eunoe_http::parse_certificates(&pem).map_err(VaultError::BadAuthorities)?;
     Ok(certificates)
 }
 

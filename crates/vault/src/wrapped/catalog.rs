@@ -7,7 +7,6 @@ use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use eunoe_types::{DecodeError, Decoder, Encoder, TimeMs};
-use rustix::fs::FlockOperation;
 
 use crate::{SLOTS, Slot, VaultError};
 
@@ -189,12 +188,12 @@ impl CatalogFile {
             .mode(OWNER_ONLY)
             .open(path.with_extension("lock"))
             .map_err(VaultError::io("opening the vault's lock"))?;
-        match rustix::fs::flock(&lock, FlockOperation::NonBlockingLockExclusive) {
+        match lock.try_lock() {
             Ok(()) => Ok(Self {
                 path: path.to_owned(),
                 _lock: lock,
             }),
-            Err(rustix::io::Errno::WOULDBLOCK) => Err(VaultError::InUse),
+            Err(std::fs::TryLockError::WouldBlock) => Err(VaultError::InUse),
             Err(error) => Err(VaultError::io("locking the vault")(error)),
         }
     }

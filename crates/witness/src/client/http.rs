@@ -86,6 +86,6 @@ fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, ClientError> {
     file.take(AUTHORITIES_BYTES_MAX)
         .read_to_end(&mut pem)
         .map_err(io)?;
-    let (certificates, _) = eunoe_http::parse_certificates(&pem).map_err(no_certificate)?;
+    let certificates = eunoe_http::parse_certificates(&pem).map_err(no_certificate)?;
     Ok(certificates)
 }

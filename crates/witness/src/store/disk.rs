@@ -6,7 +6,6 @@ use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{FlockOperation, flock};
 use zeroize::Zeroizing;
 
 use super::WitnessStoreError;
@@ -29,12 +28,12 @@ impl StateDir {
             .map_err(io)?;
         let directory = File::open(path).map_err(io)?;
         // Two processes sharing one state could cosign two different trees.
-        match flock(&directory, FlockOperation::NonBlockingLockExclusive) {
+        match directory.try_lock() {
             Ok(()) => Ok(Self {
                 path: path.to_owned(),
                 directory,
             }),
-            Err(rustix::io::Errno::WOULDBLOCK) => Err(WitnessStoreError::Locked {
+            Err(fs::TryLockError::WouldBlock) => Err(WitnessStoreError::Locked {
                 path: path.to_owned(),
             }),
             Err(error) => Err(io(error.into())),

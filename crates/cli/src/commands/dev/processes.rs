@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::files;
-use rustix::fs::{FlockOperation, flock};
+
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
@@ -96,9 +96,9 @@ impl Processes {
         let lock = OpenOptions::new().create(true).append(true).open(&path);
         let lock = lock.map_err(|error| unlockable(&error))?;
         let mut tries = 0;
-        while let Err(error) = flock(&lock, FlockOperation::NonBlockingLockExclusive) {
+        while let Err(error) = lock.try_lock() {
             tries += 1;
-            if error != rustix::io::Errno::WOULDBLOCK || tries == LOCK_TRIES {
+            if !matches!(error, fs::TryLockError::WouldBlock) || tries == LOCK_TRIES {
                 return Err(unlockable(&error));
             }
             tokio::time::sleep(POLL).await;

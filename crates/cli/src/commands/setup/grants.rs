@@ -5,7 +5,7 @@ use std::path::Path;
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::files::{self, Access};
 use eunoe_cli_common::output::{self, Output};
-use eunoe_types::{Grant, GrantError, IssuedPeople, TenantId, pem};
+use eunoe_types::{Grant, GrantError, IssuedPeople, TenantId};
 use serde_json::json;
 use toml::{Table, Value};
 
@@ -68,12 +68,12 @@ fn changed(mut inventory: Inventory, command: GrantCommand, output: Output) -> R
         }
         GrantCommand::Authority { entry, ca, scope } => {
             grant(&scope.roles, Some(&scope.tenants))?;
-            let contents = pem::certificates(&files::read_at_most(&ca, 1 << 20)?);
-            let contents = contents.map_err(|problem| Failure::file("use", &ca, &format!("it {problem}")))?;
-            for warning in contents.warnings(ca.display()) {
-                output::warn(output, &warning);
-            }
-            let ca = String::from_utf8_lossy(&contents.pem).into_owned();
+            let found = eunoe_types::pem::certificates(&files::read_at_most(&ca, 1 << 20)?);
+            let found = found.map_err(|problem| Failure::file("use", &ca, &format!("it {problem}")))?;
+            // The file may also have a key, which must not reach the nodes.
+            let config = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF);
+            let block = |der: &[u8]| pem::encode_config(&pem::Pem::new("CERTIFICATE", der), config);
+            let ca = String::from_iter(found.iter().map(|der| block(der)));
             inventory
                 .grants
                 .insert(entry.name, Source::Authority { settings: scope, ca });

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use eunoe_cli_common::certificates::Signer;
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::files::{self, Access};
-use rustix::fs::{FlockOperation, flock};
+
 use serde::{Deserialize, Serialize};
 
 use super::args::{IssuerSettings, Scope};
@@ -123,7 +123,7 @@ impl Inventory {
 /// or sign with different authorities.
 pub(super) fn lock(dir: &Path) -> Result<File, Failure> {
     let lock = File::open(dir).map_err(|error| Failure::file("open", dir, &error))?;
-    flock(&lock, FlockOperation::LockExclusive).map_err(|error| Failure::file("lock", dir, &error))?;
+    lock.lock().map_err(|error| Failure::file("lock", dir, &error))?;
     Ok(lock)
 }
 
