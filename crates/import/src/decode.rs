@@ -32,11 +32,10 @@ pub(super) fn open(file: &Passes, settings: &Settings) -> Result<Box<dyn Read>, 
         reader = Box::new(Gzip::new(reader, GZIP_FREE_BYTES));
     }
     let mut builder = DecodeReaderBytesBuilder::new();
-    builder
-        .encoding(settings.options.file.encoding)
-        .bom_override(true)
-        .strip_bom(true)
-        .utf8_passthru(true);
+    let encoding = settings.options.file.encoding;
+    builder.encoding(encoding).bom_override(true).strip_bom(true);
+    // Invalid bytes then reach the check of their line, instead of being replaced.
+    builder.utf8_passthru(encoding.is_none());
     Ok(Box::new(builder.build(reader)))
 }
 
@@ -44,7 +43,7 @@ pub(super) fn open(file: &Passes, settings: &Settings) -> Result<Box<dyn Read>, 
 pub(super) fn not_text() -> Malformed {
     malformed(
         "line",
-        "is not UTF-8: name the file's encoding, such as --encoding windows-1252 or utf-16le",
+        "is not UTF-8, or has a zero byte: name the file's encoding, such as --encoding windows-1252 or utf-16le",
     )
 }
 

@@ -306,7 +306,7 @@ mod tests {
             (ticket("acme", "7")[..40].to_owned(), neither),
             ("[\"anna\"]".to_owned(), neither),
             ("x".repeat(129), "line 2 is too long for a reference"),
-            ("PK\0".to_owned(), "line 2 is not text"),
+            ("PK\0".to_owned(), "line 2 is not UTF-8: save the file as UTF-8"),
         ] {
             assert_eq!(read(format!("bert\n{content}")).err().unwrap(), expected);
         }

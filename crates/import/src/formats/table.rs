@@ -19,6 +19,8 @@ const DELIMITERS: [u8; 4] = *b",;\t|";
 const HEADER_ROWS_MAX: usize = 50;
 /// A row above the header with this many values is a record that sorting has moved there, and not a title.
 const RECORD_VALUES_MIN: usize = 3;
+/// What spreadsheets, data frames and databases write for a missing value.
+const MISSING: [&str; 8] = ["#N/A", "N/A", "n/a", "NaN", "nan", "NULL", "null", "\\N"];
 
 /// A row that is not blank.
 pub(super) struct Row {
@@ -240,6 +242,13 @@ pub(super) fn reference(cell: &str, field: &str) -> Result<String, Malformed> {
         return Err(malformed(
             field,
             "is a number that a spreadsheet has rounded: save the column as text",
+        ));
+    }
+    // It would join the rows of all people whose value is missing.
+    if MISSING.contains(&cell) || (cell.starts_with('#') && cell.ends_with(['!', '?'])) {
+        return Err(malformed(
+            field,
+            "stands for a missing value: fill the cell, or empty it",
         ));
     }
     if cell.len() > limits::REFERENCE_BYTES_MAX {

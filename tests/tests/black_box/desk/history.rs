@@ -56,6 +56,7 @@ async fn history_keeps_its_times_and_moves_to_another_cluster() {
     let old = start_cluster().await;
     let source = &Tenant::new(&old, "move");
     source.write("plan.txt", "the plan");
+    source.run("retention put default --messages 365").await;
     let import = format!("import {}", source.write("chats.jsonl", &chats()));
     let counts = source.run(&import).await;
     let keys = ["conversations", "messages", "expired", "expired_conversations"];

@@ -208,7 +208,7 @@ fn an_imported_objection_keeps_its_time_and_opens_one_case() {
             found.contains(&json!(["marketing", "WITHDRAWN", YEAR_2020_MS])),
             "{found:?}"
         );
-        shop.assert_refused("read --ref anna", "OBJECTED").await;
+        shop.assert_refused("read --ref anna", "PURPOSE_ENDED").await;
         shop.run(&import(&shop, &[objection("support", 2021)])).await;
         assert_eq!(shop.lines("case list").await.len(), 1);
     });

@@ -154,7 +154,7 @@ fn the_media_next_to_a_whatsapp_chat_become_attachments() {
             ("3-old.txt", forwarded),
         ],
     );
-    let output = cluster.import(&export, &["--agent", "Shop", "--ref", "w"]);
+    let output = cluster.import(&export, &["--agent", "Shop", "--ref", "w", "--timezone", "UTC"]);
     let summary: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!([&summary["conversations"], &summary["attachments"]], [1, 1]);
     assert_eq!(summary["warnings"][0]["files"], json!(["3-old.txt"]));

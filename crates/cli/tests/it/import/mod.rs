@@ -127,7 +127,7 @@ fn lost_responses_cause_no_duplicates_or_reordering() {
 }
 
 #[test]
-fn malformed_line_stops_the_import_after_the_preceding_lines() {
+fn malformed_line_stops_the_import_before_anything_is_stored() {
     let cluster = Cluster::start();
     let text = format!(
         "{}{{\"id\":\"x\",\"turns\":[{{\"from\":\"me\"}}]}}\n{}",
@@ -142,8 +142,8 @@ fn malformed_line_stops_the_import_after_the_preceding_lines() {
         error.to_string(),
         r#"{"error":{"code":"MALFORMED_LINE","field":"turns[0].from","line":2,"message":"is not visitor, agent or bot"}}"#
     );
-    cluster.store.assert_in_order(3);
-    assert_eq!(cluster.counts(&file, &["--skip-bad"]), [1, 2, 3, 1]);
+    assert_eq!(cluster.store.conversations(), (0, 0));
+    assert_eq!(cluster.counts(&file, &["--skip-bad"]), [2, 5, 0, 1]);
     cluster.store.assert_in_order(5);
 }
 

@@ -70,7 +70,8 @@ proptest! {
         let mut lines = lines(&shapes);
         apply(damage, at.index(lines.len()), &mut lines);
         let file = lines.join("\n");
-        let (chats, rejected) = match read_with(file.as_bytes(), ReadOptions::default(), HELD_BYTES_MAX) {
+        let options = ReadOptions { format: Some(Format::Csv), ..ReadOptions::default() };
+        let (chats, rejected) = match read_with(file.as_bytes(), options, HELD_BYTES_MAX) {
             Ok(read) => read,
             Err(failure) => {
                 prop_assert!(failure.contains("line "), "{failure}");
@@ -111,6 +112,18 @@ fn a_doubtful_quote_names_the_option_that_settles_it() {
         ],
         [2, 2, 1]
     );
+}
+
+#[test]
+fn missing_values_join_no_conversations() {
+    for missing in ["#N/A", "#REF!", "NaN", "NULL"] {
+        let file = format!("{HEADER}\n{missing},2021-01-05 10:00,visitor,v/0,Hi");
+        let (chats, rejected) = read_with(file.as_bytes(), ReadOptions::default(), 0).unwrap();
+        assert!(
+            chats.is_empty() && rejected[0].starts_with("line 2: conversation: stands for"),
+            "{rejected:?}"
+        );
+    }
 }
 
 #[test]
