@@ -106,6 +106,8 @@ fn describe(message: &MessageView) -> String {
 struct Keeper {
     /// Whether it makes the default call, instead of starting with the history.
     starts_now: bool,
+    /// Whether its copy need only have nothing wrong.
+    may_lack: bool,
     since: Option<TimeMs>,
     position: String,
     positions: BTreeMap<ConversationId, String>,
@@ -344,11 +346,14 @@ impl Run {
             return Ok(());
         };
         let source = std::mem::replace(&mut self.sequence.tenant, target);
-        for keeper in [self.eager.clone(), self.sleepy.clone()] {
-            self.compared(keeper)
-                .await
-                .map_err(|violation| format!("after a move, {violation}"))?;
-        }
+        let after_move = |violation| format!("after a move, {violation}");
+        self.compared(self.sleepy.clone()).await.map_err(after_move)?;
+        // Without the history, a keeper is told to empty its copy, and gets only the recent messages again.
+        let eager = Keeper {
+            may_lack: true,
+            ..self.eager.clone()
+        };
+        self.compared(eager).await.map_err(after_move)?;
         self.sequence.tenant = source;
         Ok(())
     }
@@ -375,6 +380,9 @@ impl Run {
                 .await?;
             if keeper.repeats > 0 {
                 return Err("a message was reported as new twice".to_owned());
+            }
+            if keeper.may_lack {
+                fresh.retain(|key, _| keeper.copy.contains_key(key));
             }
             if keeper.copy == fresh {
                 return Ok(keeper);
