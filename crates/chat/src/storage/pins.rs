@@ -10,7 +10,7 @@ use eunoe_core::StateView;
 use eunoe_core::control::{self, KeyState, RightsAction};
 use eunoe_types::{ConversationId, ErasureId, ErrorCode, Fault, HoldId, KeyKind, Kid, limits};
 
-use super::held::keys_of;
+use super::held::{keys_of, keys_with_content};
 use super::reach::Reach;
 use super::scan::Conversations;
 use super::version;
@@ -184,7 +184,8 @@ impl Pins<'_> {
         let id = self.id;
         let people = Reach::Owned.of(groups, &[target])?.all();
         if people.is_empty() && only.is_none_or(|only| only.contains_key(&ConversationId(target.0))) {
-            self.add(&ConversationId(target.0)).await?;
+            let conversation = ConversationId(target.0);
+            self.add(&conversation, keys_of(groups, &conversation)).await?;
         }
         for person in people {
             let is_missing = |view: &dyn StateView| {
@@ -199,26 +200,32 @@ impl Pins<'_> {
             if let Some(only) = only {
                 for (conversation, keys) in only {
                     if keys.contains(&person) {
-                        self.add(conversation).await?;
+                        self.add(conversation, keys_with_content(groups, conversation))
+                            .await?;
                     }
                 }
                 continue;
             }
             let mut conversations = Conversations::of(groups, person);
             while let Some((conversation, _)) = conversations.next().await? {
-                self.add(&conversation).await?;
+                self.add(&conversation, keys_with_content(groups, &conversation))
+                    .await?;
             }
         }
         self.flush().await
     }
 
-    async fn add(&mut self, conversation: &ConversationId) -> ApiResult<()> {
+    async fn add(
+        &mut self,
+        conversation: &ConversationId,
+        keys: impl Future<Output = ApiResult<BTreeSet<Kid>>>,
+    ) -> ApiResult<()> {
         let control = self.groups.control();
         // Nothing of an erased conversation can be kept.
         if !self.groups.is_in_use(conversation.kid())? {
             return Ok(());
         }
-        let keys = keys_of(self.groups, conversation).await?;
+        let keys = keys.await?;
         control.with_view(|view| {
             for kid in keys {
                 if !control::is_pinned_by(view, &kid, &self.id)? && control::is_in_use(view, kid)? {
