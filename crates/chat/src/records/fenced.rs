@@ -1,5 +1,5 @@
 //! The only uses of a fenced key. Its erasure may be cancelled, so what must hold afterwards has to be known or noted
-//! meanwhile. No personal value leaves these functions, and no key is cached.
+//! meanwhile. No personal value leaves these functions, except the reference for a ticket, and no key is cached.
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::record::{self, Collection, Expected, RecordName, RecordWrite};
@@ -16,6 +16,12 @@ impl Records<'_> {
     pub fn has_restriction_despite_fence(self, person: Kid) -> ApiResult<bool> {
         let status = self.get_despite_fence::<Status>(RecordName::new(Collection::Status, person, []))?;
         Ok(status.is_some_and(|it| it.value.restriction.is_some()))
+    }
+
+    /// Returns a person's reference, for the ticket that the requester of their erasure may not have received.
+    pub fn reference_despite_fence(self, person: Kid) -> ApiResult<String> {
+        let status = self.get_despite_fence::<Status>(RecordName::new(Collection::Status, person, []))?;
+        Ok(status.map(|it| it.value.reference).unwrap_or_default())
     }
 
     /// Returns the job for a key of a tenant.

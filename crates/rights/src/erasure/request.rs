@@ -19,7 +19,7 @@ use crate::cascade::CurrentShards;
 use crate::clearance::{Cause, Obstacle, outage};
 use crate::stored::deferred_id;
 use crate::subjects::erasing::{Order, Started};
-use crate::subjects::tickets::openings_of;
+
 use eunoe_chat::gate::permit::Refusal;
 use eunoe_chat::records::conflict;
 use eunoe_chat::storage::cache::by_external_ref;
@@ -160,11 +160,7 @@ impl ErasureService {
         let opening = self.commitment_opening(&tenant, &request.target, target)?;
         // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
-        let mut linked = Reach::Owned
-            .of(&self.context.groups, &order.spellings)?
-            .without_waiting(Waiting::BeingErased);
-        linked.retain(|kid| !order.spellings.contains(kid) && order.spellings.contains(&target));
-        let linked = Box::pin(openings_of(&self.rights, tenant_id, &linked)).await?;
+        let linked = Box::pin(self.linked_openings(tenant_id, &order)).await?;
         let recipients = match order.cause == Cause::Tenant {
             true => self.notifier.all_recipients(target)?,
             false => Vec::new(),

@@ -6,7 +6,7 @@ use eunoe_chat::call::random_id;
 use eunoe_chat::call::requester::RequesterIdentity;
 use eunoe_chat::storage::cache::by_external_ref;
 use eunoe_chat::storage::naming::ConversationName;
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{self, ErasureRow};
 use eunoe_crypto::{KeyKind, RequesterKey};
@@ -16,7 +16,9 @@ use eunoe_types::{ErasureId, Kid, RequesterMac, TenantId};
 
 use super::ErasureService;
 use super::request::{ErasureRequest, ErasureTarget};
-use crate::subjects::tickets::{CommitmentOpening, commitment_opening};
+use crate::stored::fence_of;
+use crate::subjects::erasing::Order;
+use crate::subjects::tickets::{CommitmentOpening, commitment_opening, openings_of};
 
 impl ErasureService {
     /// Returns the id of the requested erasure. The same request id yields the same erasure id.
@@ -85,6 +87,43 @@ impl ErasureService {
             ErasureTarget::Conversation(ConversationName::Id(_)) => return Ok(None),
         };
         commitment_opening(&self.rights, tenant.id(), reference, kid)
+    }
+
+    /// Returns the data for the tickets of a person's linked visitors. Once they are fenced, only a repetition by the same
+    /// requester gets it, whose first response may have been lost.
+    pub(crate) async fn linked_openings(
+        &self,
+        tenant: &TenantId,
+        order: &Order<'_>,
+    ) -> ApiResult<Vec<CommitmentOpening>> {
+        let groups = &self.context.groups;
+        let request = &order.request;
+        if order.spellings.contains(&request.target) {
+            let mut linked = Reach::Owned
+                .of(groups, &order.spellings)?
+                .without_waiting(Waiting::BeingErased);
+            linked.retain(|kid| !order.spellings.contains(kid));
+            return openings_of(&self.rights, tenant, &linked).await;
+        }
+        let first = self.context.erasure_row(&request.id)?;
+        if first.is_none_or(|row| row.requester != request.requester || row.kind != KeyKind::Subject.tag()) {
+            return Ok(Vec::new());
+        }
+        let named = [&[request.target][..], &request.same_name_keys].concat();
+        let mut openings = Vec::new();
+        for kid in Reach::Owned.of(groups, &named)?.all() {
+            if !named.contains(&kid) && fence_of(&self.context, kid)?.is_some_and(|(id, _)| id == request.id)
+            {
+                let reference = self.context.records().reference_despite_fence(kid)?;
+                openings.extend(commitment_opening(
+                    &self.rights,
+                    tenant,
+                    reference.into_bytes(),
+                    kid,
+                )?);
+            }
+        }
+        Ok(openings)
     }
 
     /// Returns whether an erasure is for the named target, as far as can be determined. Once its key is

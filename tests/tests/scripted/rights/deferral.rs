@@ -247,3 +247,54 @@ fn a_hold_defers_an_erasure_that_is_waiting() {
         until_erasure_starts(&tenant, &deferred).await;
     });
 }
+
+#[test]
+fn a_hold_on_a_member_defers_only_the_erasures_of_those_who_wrote_in_the_group() {
+    run(async |cluster| {
+        let shop = Tenant::with_policy(cluster, "members").await;
+        let member = |name: &str| json!({"subject": name, "kind": "visitor"});
+        let turn = |name: &str| json!({"from": "visitor", "author": name, "text": name});
+        let group = json!({"id": "club", "profile": "peer", "turns": [turn("held"), turn("writer")],
+                           "participants": [member("held"), member("writer"), member("silent")]});
+        shop.run(&format!(
+            "import {}",
+            shop.write("club.jsonl", &group.to_string())
+        ))
+        .await;
+        hold(&shop, "--subject held").await;
+        shop.assert_refused("subject erase writer", "LEGAL_HOLD").await;
+        shop.run("subject erase silent --urgent --wait destroyed").await;
+        shop.chat("silent").await;
+        assert_eq!(shop.lines("read --ref club").await[0]["text"], "held");
+    });
+}
+
+#[test]
+fn a_repeated_erasure_returns_the_tickets_of_linked_visitors_only_to_its_requester() {
+    run(async |cluster| {
+        let shop = Tenant::with_policy(cluster, "repeated").await;
+        shop.chat("guest").await;
+        shop.run("subject link guest anna").await;
+        let request = eunoe_client::erasure_types::RequestErasureRequest {
+            target: Some(eunoe_client::erasure_types::Target::Subject("anna".to_owned())),
+            reason: eunoe_client::erasure_types::ErasureReason::SubjectRequest.into(),
+            request_id: "once".to_owned(),
+            hold_seconds: 600,
+            ..Default::default()
+        };
+        let platform = cluster.client("repeated").await;
+        let mut tickets = Vec::new();
+        for client in [&platform, &platform, &shop.client_of("dpo", "dora").await] {
+            tickets.push(
+                client
+                    .erasures()
+                    .request(request.clone())
+                    .await
+                    .unwrap()
+                    .linked_tickets,
+            );
+        }
+        assert_eq!(Vec::from_iter(tickets.iter().map(Vec::len)), [1, 1, 0]);
+        assert!(tickets[0] == tickets[1]);
+    });
+}
