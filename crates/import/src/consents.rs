@@ -25,8 +25,8 @@ use crate::place::{Place, malformed};
 use crate::settings::{FileOptions, ReadOptions, Settings};
 
 const FILE_BYTES_MAX: u64 = 512 << 20;
-/// The decisions of one call. The cluster takes 256, but each withdrawal waits for all nodes within the call's deadline.
-const BATCH: usize = 128;
+/// The decisions of one call. The cluster takes 256, but the call's audit event names only this many people.
+const BATCH: usize = 64;
 
 /// `eunoe consent import`
 #[derive(Args)]

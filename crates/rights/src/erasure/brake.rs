@@ -3,10 +3,13 @@
 use eunoe_boxed::boxed;
 use eunoe_chat::call::requester::RequesterIdentity;
 use eunoe_chat::messaging::tokens::{decode_number, encode_number};
+use eunoe_chat::storage::scan::{Conversations, served_person};
 use eunoe_chat::wire::{bounded, optional_time, timestamp, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::StateView;
-use eunoe_core::control::{self, Brake, BrakeCommand, Command, ErasureRow, Releases, Reply};
+use eunoe_core::control::{self, Brake, BrakeCommand, Command, ErasureRow, Releases, Reply, RequestErasure};
+use eunoe_core::data::Profile;
+use eunoe_crypto::{EventKey, KeyKind};
 use eunoe_proto::erasure::{
     BrakeDecision, DecideBrakedErasuresRequest, DecideBrakedErasuresResponse, ErasureBrake,
     GetErasureBrakeResponse,
@@ -17,9 +20,11 @@ use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use super::ErasureService;
 use super::cancel::ErasureCanceller;
 use super::request::erasure_rejection;
+use crate::cascade::covered;
+use crate::stored::fence_of;
 
-/// Erasures per call. Each cancellation takes several commands.
-const PAGE: usize = 128;
+/// Erasures per call, so that its audit event can name all their people.
+const PAGE: usize = 64;
 const _: () = assert!(PAGE <= control::RELEASES_MAX);
 const CONCURRENT_CANCELLATIONS: usize = 16;
 /// The requests that used the budget up began at most this long before the first braked one.
@@ -169,13 +174,15 @@ impl ErasureService {
         Ok(self.context.groups.control().with_view(read)??)
     }
 
-    /// Releases or cancels one page of the erasures that the brake holds. `by` must be a DPO.
+    /// Releases or cancels one page of the erasures that the brake holds. `by` must be a DPO. `note_people` gets
+    /// the people whom it selects.
     #[boxed]
     pub async fn decide_braked(
         &self,
         tenant_id: &TenantId,
         request: &DecideBrakedErasuresRequest,
         by: &ErasureCanceller,
+        note_people: fn(&[EventKey]),
     ) -> ApiResult<DecideBrakedErasuresResponse> {
         let cancels = match request.decision() {
             BrakeDecision::Unspecified => return Err(unknown_value("decision", BrakeDecision::as_str_name)),
@@ -198,6 +205,9 @@ impl ErasureService {
             let first = page.first().map(|(_, row)| row.requested);
             selected.extend(self.select_deferred(tenant, first, &selection)?);
         }
+        for asked in selected.iter().filter(|_| !request.dry_run) {
+            note_people(self.person_of(tenant, asked.target)?.as_slice());
+        }
         let count = selected.len() as u64;
         let decided = match cancels {
             _ if request.dry_run => count,
@@ -209,6 +219,52 @@ impl ErasureService {
             refused: count - decided,
             next_page_token: next.map(encode_number).unwrap_or_default(),
         })
+    }
+
+    /// Returns the key that names a target's person in audit events. The parent of a conversation or a purpose is theirs.
+    fn person_of(&self, tenant: Kid, target: Kid) -> ApiResult<Option<EventKey>> {
+        let Some(key) = self.context.groups.key_state(&target)? else {
+            return Ok(None);
+        };
+        let parent = key.parent.filter(|parent| *parent != tenant);
+        let person = parent.or((key.kind == KeyKind::Subject.tag()).then_some(target));
+        Ok(person
+            .map(|kid| self.context.keys.event_key(kid))
+            .transpose()?
+            .flatten())
+    }
+
+    /// Cancels the erasures of conversations that went ahead of a cancelled, deferred one, as far as the brake holds them.
+    /// They have no requester, so nothing else would select them.
+    #[boxed]
+    pub(super) async fn cancel_braked_ahead(
+        &self,
+        tenant: &TenantId,
+        request: &RequestErasure,
+        by: &ErasureCanceller,
+    ) -> ApiResult<()> {
+        let groups = &self.context.groups;
+        for person in covered(groups, request)?.all() {
+            let mut conversations = Conversations::of(groups, person);
+            while let Some((conversation, row)) = conversations.next().await? {
+                let Some((id, erasure)) = fence_of(&self.context, conversation.kid())? else {
+                    continue;
+                };
+                let is_ahead =
+                    erasure.target == conversation.kid() && erasure.requester == RequesterMac::default();
+                if is_ahead
+                    && row.profile == Profile::Support
+                    && served_person(groups, &conversation, row.principal).await? == person
+                    && groups
+                        .control()
+                        .with_view(|view| control::braked(view, &erasure))??
+                        .is_some()
+                {
+                    self.try_cancel(tenant, id, by).await?;
+                }
+            }
+        }
+        Ok(())
     }
 
     fn is_by(&self, asked: &Asked, person: &RequesterIdentity) -> ApiResult<bool> {

@@ -65,6 +65,9 @@ impl ErasureService {
                             let people = [&[request.target][..], &request.same_name_keys].concat();
                             self.note_cancellation(tenant, request.tenant, &people, id, by)
                                 .await?;
+                            self.cancel_braked_ahead(tenant, &request, by)
+                                .await
+                                .map_err(ApiError::after_the_effect)?;
                             return self.view_of_cancelled(&request);
                         }
                     }

@@ -91,13 +91,13 @@ pub(super) fn person(request: &DynamicMessage) -> Option<String> {
         .then(|| reference.to_owned())
 }
 
-/// Returns the references of the people whom a response lists, such as those that a search has found.
-pub(super) fn listed_people(response: &DynamicMessage) -> Vec<String> {
+/// Returns the references of the people whom a request or a response lists, such as those that a search has found.
+pub(super) fn listed_people(message: &DynamicMessage) -> Vec<String> {
     let reference = |item: &Value| {
         let subject = item.as_message()?.get_field_by_name("subject")?;
         subject.as_str().filter(|it| !it.is_empty()).map(str::to_owned)
     };
-    let lists = response.fields().filter_map(|(_, value)| value.as_list());
+    let lists = message.fields().filter_map(|(_, value)| value.as_list());
     lists.flatten().filter_map(reference).collect()
 }
 

@@ -1,6 +1,7 @@
 //! Follows one call from the gate to the end of its response. The gate makes its trace the current one whenever the
 //! call is polled, so that the handler's request, response and errors reach it without being passed along.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
@@ -29,7 +30,7 @@ tokio::task_local! {
 const STREAMING: &str = "CANCELLED";
 /// The reason of a call that has succeeded, but whose erasure the brake holds.
 const BRAKED: &str = "BRAKED";
-/// The most people that an event names.
+/// The most people that an event names. Bulk calls take pages of this size.
 const PEOPLE_MAX: usize = 64;
 
 /// What is known of a call so far.
@@ -41,6 +42,8 @@ struct Found {
     object: Option<Object>,
     /// The reference that the request names, until this node finds its key. The call may create it.
     untagged: Option<String>,
+    /// The references that the request lists. The call may create their keys too.
+    listed: BTreeSet<String>,
     details: Details,
     /// The people, or keys of a person, for whose tags the event has no room.
     left_out: usize,
@@ -203,6 +206,7 @@ impl Trace {
             true => self.caller.subject.clone(),
             false => message::person(request),
         };
+        found.listed = BTreeSet::from_iter(message::listed_people(request));
         found.details.values = values::of_request(request);
         found.unvalidated = values::public_texts(request);
         // Before the call, which may erase them.
@@ -242,6 +246,11 @@ impl Drop for Trace {
             return;
         }
         self.tag_person(&mut found);
+        for subject in std::mem::take(&mut found.listed) {
+            // One key finds a person, so that everyone has room.
+            let keys = self.keys_of(&found, &subject);
+            found.tag(&keys[..keys.len().min(1)]);
+        }
         let event = self.event(&found);
         if has_succeeded {
             found.details.values.append(&mut found.unvalidated);
@@ -289,6 +298,13 @@ pub(crate) fn note_account(people: &[EventKey], pseudonym: [u8; 32]) {
         false => ObjectId::Implied,
     };
     found.object = Some((message::ACCOUNT, id));
+}
+
+/// Notes people whom a call concerns, although neither its request nor its response names them.
+pub(crate) fn note_people(people: &[EventKey]) {
+    if let Some(trace) = current() {
+        trace.found().tag(people);
+    }
 }
 
 /// Notes the erasure that a failed call has recorded or may have started. An error does not have its id.

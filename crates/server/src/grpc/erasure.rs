@@ -137,7 +137,9 @@ impl Erasures {
             caller: auth::accessor(&caller),
             person: caller.person(),
         };
-        self.service.decide_braked(&tenant, &request, &by).await
+        self.service
+            .decide_braked(&tenant, &request, &by, trace::note_people)
+            .await
     }
 
     async fn get(

@@ -340,3 +340,26 @@ fn a_closing_that_is_backdated_into_expiry_counts_against_the_budget() {
         assert_eq!(shop.run("conversation show --ref dora").await["state"], "CLOSED");
     });
 }
+
+#[test]
+fn a_cancellation_brings_back_the_chats_that_the_brake_holds_ahead_of_a_deferred_erasure() {
+    run(async |cluster| {
+        let shop = braked_shop(cluster, "--per-hour 1").await;
+        shop.chat("anna").await;
+        // It concerns two people, and so exceeds a budget that has room for Anna's own erasure.
+        shop.run("conversation create --ref shared --visitor anna --visitor bert")
+            .await;
+        shop.run("append --ref shared --from visitor --author anna --text help")
+            .await;
+        shop.run("hold place --ref anna --ground legal-claims --review 2099-01-31")
+            .await;
+        shop.assert_refused("subject erase anna --role platform", "LEGAL_HOLD")
+            .await;
+        assert_eq!(shop.run("erasure brake").await["waiting"], 1);
+        assert_eq!(
+            shop.run(CANCEL).await,
+            json!({"cancelled": 1, "refused": 0, "waiting": 0})
+        );
+        until_readable(&shop, "--ref shared").await;
+    });
+}

@@ -91,3 +91,37 @@ fn a_revocation_for_all_tenants_is_found_in_its_persons_tenant() {
         .await;
     });
 }
+
+#[test]
+fn a_bulk_action_is_found_by_each_of_its_people() {
+    run(async |cluster| {
+        let shop = Tenant::with_policy(cluster, "events-bulk").await;
+        let people = Vec::from_iter((0..70).map(|number| format!("p{number}")));
+        let line = |name: &String| format!("{name},marketing,withdrawn,2020-01-01T00:00:00Z\n");
+        let file = format!(
+            "subject,purpose,state,time\n{}",
+            String::from_iter(people.iter().map(line))
+        );
+        shop.run(&format!(
+            "consent import {}",
+            shop.write("withdrawals.csv", &file)
+        ))
+        .await;
+        shop.run("cluster set-erasure-brake --per-hour 0").await;
+        for name in &people {
+            shop.run(&format!("subject erase {name} --role platform")).await;
+        }
+        shop.run("erasure cancel-braked --requester-role platform").await;
+        for name in ["p9", "p63", "p69"] {
+            for action in ["ImportConsents", "DecideBrakedErasures"] {
+                until_true(&format!("{name} has the event {action}"), async || {
+                    let events = shop
+                        .lines(&format!("audit events --subject {name} --role dpo"))
+                        .await;
+                    events.iter().any(|event| event["event.action"] == action)
+                })
+                .await;
+            }
+        }
+    });
+}
