@@ -77,7 +77,14 @@ impl Counts {
     }
 
     fn print(&self, global: &Global, lines: usize, dry_run: bool) -> Result<(), Failure> {
-        let removal = |(place, it): &(Place, EndedData)| json!({"line": place.line, "conversations": it.conversations, "records": it.records});
+        let removal = |(place, it): &(Place, EndedData)| {
+            let EndedData {
+                conversations,
+                records,
+                ..
+            } = it;
+            json!({"line": place.line, "conversations": conversations, "records": records})
+        };
         let json = json!({
             "lines": lines,
             "skipped": self.skipped,

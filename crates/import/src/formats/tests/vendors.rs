@@ -193,7 +193,9 @@ fn an_email_that_chatwoot_has_forwarded_is_private() {
 #[test]
 fn intercom_warns_unless_the_input_has_every_page() {
     let page = |number: u64| {
-        let part = json!({"id": number, "part_type": "comment", "body": "x", "created_at": START, "author": {"type": "user", "id": "u"}});
+        let author = json!({"type": "user", "id": "u"});
+        let part =
+            json!({"id": number, "part_type": "comment", "body": "x", "created_at": START, "author": author});
         json!({"id": "1", "created_at": START, "conversation_parts":
                {"total_count": 1, "pages": {"page": number, "total_pages": 2}, "conversation_parts": [part]}})
     };
