@@ -86,6 +86,8 @@ def test_a_redaction_takes_the_annotations_from_an_open_view(context, chat, conn
     seen = Recorder(opened, "view")
     until_values(seen, [["Hello"]])
     opened.redact(root)
+    # The message and its annotation change in two events.
+    seen.until(lambda: seen.view[-1]["messages"][0]["state"] == "redacted")
     until_values(seen, [[]])
     assert seen.view[-1]["messages"] == opened.history() == opened.roots()
     with pytest.raises(errors.FailedPreconditionError, match="MESSAGE_REDACTED"):
