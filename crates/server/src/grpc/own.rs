@@ -3,7 +3,7 @@
 use eunoe_chat::messaging::{ChatService, NewConversation};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_proto::chat::{CreateConversationRequest, Participant, ParticipantKind, Profile};
-use eunoe_types::{Role, TenantId};
+use eunoe_types::{Role, TenantId, TimeMs};
 
 use super::{auth, input};
 use crate::tls::ClientIdentity;
@@ -59,8 +59,11 @@ pub(super) async fn create<T, F: Future<Output = ApiResult<T>>>(
     })?;
     match writer {
         Some(writer) => {
+            let earliest = caller
+                .issued
+                .map(|it| TimeMs(it.0.saturating_sub(caller.leeway_ms)));
             let agent = chat
-                .agent_of_token(&writer, caller.agent.as_deref(), caller.issued)
+                .agent_of_token(&writer, caller.agent.as_deref(), earliest)
                 .await?;
             Box::pin(chat.create_own(&writer, new, agent, create)).await
         }

@@ -126,6 +126,7 @@ pub(super) fn of_claims(config: &Oidc, all: &Map<String, Value>) -> Result<Clien
         until: token.until(issued, latest)?,
         country: token.country()?,
         issued,
+        leeway_ms: config.leeway_seconds * 1_000,
         agent: token.agent()?,
         ..granted
     })

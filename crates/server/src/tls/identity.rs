@@ -65,6 +65,8 @@ pub struct ClientIdentity {
     pub until: Option<SystemTime>,
     /// When its token was issued. `None` without a token, or if the token does not state it.
     pub issued: Option<TimeMs>,
+    /// How far the clock that dated its token may be ahead, in milliseconds.
+    pub leeway_ms: u64,
     /// The configured name of its token's issuer. A privacy link has none.
     pub issuer: Option<Arc<str>>,
     /// The agent whom its token names for the conversations that it starts.
@@ -120,6 +122,7 @@ impl ClientIdentity {
             country: None,
             until: None,
             issued: None,
+            leeway_ms: 0,
             issuer: None,
             agent: None,
             key: None,

@@ -120,13 +120,14 @@ fn an_old_token_does_not_store_an_erased_agent() {
             &format!("{POLICY}\n[tokens]\npurposes = [\"support\"]\n"),
         );
         shop.run(&format!("policy apply {policy}")).await;
-        let arguments =
-            Vec::from_iter("token --tenant old-token --role subject --subject guest --agent ola".split(' '));
-        let printed = cluster.dev(&arguments).await;
-        let mut context = cluster.context("platform", shop.name, None);
-        context.token = Some(Token::Text(printed["token"].as_str().unwrap().to_owned()));
-        let guest = connect(context).await;
-        let participants = async |request_id: &str| {
+        let guest_of = async |agent: &str| {
+            let call = format!("token --tenant old-token --role subject --subject guest --agent {agent}");
+            let printed = cluster.dev(&Vec::from_iter(call.split(' '))).await;
+            let mut context = cluster.context("platform", shop.name, None);
+            context.token = Some(Token::Text(printed["token"].as_str().unwrap().to_owned()));
+            connect(context).await
+        };
+        let participants = async |guest: &eunoe_client::Client, request_id: &str| {
             let mut new = input::support("", Default::default(), "support");
             new.request_id = request_id.into();
             guest
@@ -137,10 +138,19 @@ fn an_old_token_does_not_store_an_erased_agent() {
                 .participants
                 .len()
         };
-        assert_eq!(participants("first").await, 2);
-        shop.run("subject erase ola").await;
-        assert_eq!(participants("second").await, 1);
+        let of_ola = guest_of("ola").await;
+        let of_pia = guest_of("pia").await;
+        assert_eq!(participants(&of_ola, "first").await, 2);
+        let erasure = shop.run("subject erase ola --hold 3600").await;
+        assert_eq!(erasure["state"], "FENCED");
+        assert_eq!(participants(&of_ola, "second").await, 1);
+        // An issuer whose clock is ahead would have dated an older token like this.
+        assert_eq!(participants(&guest_of("ola").await, "third").await, 1);
         shop.assert_refused("subject show ola", "NOT_FOUND").await;
+        assert_eq!(participants(&of_pia, "fourth").await, 2);
+
+        shop.run("subject erase pia --urgent --wait destroyed").await;
+        assert_eq!(participants(&of_pia, "fifth").await, 1);
     });
 }
 

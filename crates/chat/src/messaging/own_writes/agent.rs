@@ -1,7 +1,7 @@
 //! The agent whom a visitor's token names for the conversations that it starts.
 
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::control;
+use eunoe_core::control::{self, KeyState};
 use eunoe_types::{KeyKind, RequesterMac, TimeMs};
 
 use super::OwnWriter;
@@ -11,8 +11,8 @@ use crate::messaging::ChatService;
 const ERASURES_MAX: usize = 256;
 
 impl ChatService {
-    /// Returns the agent whom a token names, unless they may have been erased since it was issued. Nothing
-    /// distinguishes an erased reference from a new one, so the erasure of any person counts.
+    /// Returns the agent whom a token names, unless they may have been erased since the earliest time at which it can
+    /// have been issued. Nothing distinguishes a destroyed reference from a new one, so that of any person counts.
     pub async fn agent_of_token(
         &self,
         writer: &OwnWriter,
@@ -25,6 +25,14 @@ impl ChatService {
         if self.gate.current_key(&tenant, agent)?.is_some() {
             return Ok(Some(agent.to_owned()));
         }
+        let mut fences = Vec::new();
+        for kid in self.gate.erasure_targets(&tenant, &mut agent.to_owned())? {
+            if let Some(KeyState::Fenced { erasure, .. }) =
+                self.context.groups.key_state(&kid)?.map(|it| it.state)
+            {
+                fences.push(erasure);
+            }
+        }
         let mut later = self
             .context
             .groups
@@ -32,8 +40,9 @@ impl ChatService {
             .with_view(|view| control::erasures_of(view, &tenant.key().kid(), None, ERASURES_MAX))??;
         later.retain(|(_, row)| issued <= Some(row.requested));
         let may_be_erased = later.len() == ERASURES_MAX
-            || later.iter().any(|(_, row)| {
+            || later.iter().any(|(id, row)| {
                 row.kind == KeyKind::Subject.tag()
+                    && (row.left < row.keys || fences.contains(id))
                     && row.requester != RequesterMac::default()
                     && row.state.cancelled().is_none()
             });
