@@ -28,7 +28,9 @@ const SKEW_MS: u64 = 60_000;
 #[derive(Clone, Copy)]
 struct Start {
     since: TimeMs,
-    /// Replaces `since` after a reset, so that a bot does not answer the messages that it has handled.
+    /// Earlier messages are not new, so that a bot does not answer them again after a reset.
+    handled: TimeMs,
+    /// Replaces `handled` at the next reset.
     after_reset: TimeMs,
 }
 
@@ -36,6 +38,7 @@ impl Start {
     fn at(since: TimeMs) -> Self {
         Self {
             since,
+            handled: since,
             after_reset: since,
         }
     }
@@ -88,6 +91,7 @@ impl Saved {
         if purpose.is_some() && d.flag()? {
             start = Some(Start {
                 since: TimeMs(d.varint()?),
+                handled: TimeMs(d.varint()?),
                 after_reset: TimeMs(d.varint()?),
             });
         }
@@ -208,7 +212,10 @@ impl DeskService {
             None if starts_now => {}
             None => watch.relist(),
             Some(saved) if !saved.belongs_to(tenant, &now) => {
-                watch.start = saved.start.map(|start| Start::at(start.after_reset));
+                watch.start = saved.start.map(|start| Start {
+                    handled: start.after_reset,
+                    ..start
+                });
                 watch.relist();
             }
             Some(saved) if saved.position.journal.is_none() => return Err(position::invalid()),
@@ -261,6 +268,7 @@ impl Watch {
                     reset: std::mem::take(&mut self.is_reset),
                     position: self.encode_position()?,
                     since_time: self.start.map(|start| timestamp(start.since)),
+                    handled_time: self.start.map(|start| timestamp(start.handled)),
                     caught_up: self.is_caught_up,
                 });
             }
@@ -276,7 +284,7 @@ impl Watch {
             && is_idle
             && std::mem::take(&mut self.has_named)
         {
-            start.after_reset = start.since.max(shortly_before_now());
+            start.after_reset = start.handled.max(shortly_before_now());
         }
     }
 
@@ -365,7 +373,9 @@ impl Watch {
                 e.bytes(self.purpose.as_bytes()).u8(self.start.is_some().into());
             }
             if let Some(start) = self.start {
-                e.varint(start.since.0).varint(start.after_reset.0);
+                e.varint(start.since.0)
+                    .varint(start.handled.0)
+                    .varint(start.after_reset.0);
             }
             position.write(e);
             write_numbers(e, relisted);

@@ -194,7 +194,11 @@ def test_a_reset_clears_the_positions(context, connect, serve, tmp_path):
     saved = {"stream": "old", CHAT: "old", "1" * 32: "old", "other": "not a position"}
     positions.update(saved)
     reset = types.WatchChangesResponse(
-        reset=True, position="new", conversations=[{"conversation_id": CHAT}], since_time={"seconds": 7}
+        reset=True,
+        position="new",
+        conversations=[{"conversation_id": CHAT}],
+        since_time={"seconds": 7},
+        handled_time={"seconds": 9},
     )
     node.script["WatchChanges"] = [status("UNAVAILABLE", "FEED_REPLACED", "no_effect"), reset]
     node.script["ListChanges"] = [
@@ -206,7 +210,7 @@ def test_a_reset_clears_the_positions(context, connect, serve, tmp_path):
     assert next(changes)["seq"] == 7
     assert dict(positions) == {"stream": f"new {CHAT}", CHAT: "page 7", "other": "not a position"}
     assert [request.position for _, request in node.requests] == ["old", "old", "", "page"]
-    assert node.requests[2][1].since_time.seconds == 7
+    assert (node.requests[2][1].since_time.seconds, node.requests[2][1].handled_time.seconds) == (7, 9)
 
 
 @pytest.mark.parametrize(("new", "handled"), [([], "9"), ([{"kind": "CHANGE_KIND_MESSAGE", "seq": 8}], "7")])

@@ -48,7 +48,7 @@ pub use revision::redact::RedactionAck;
 pub use revision::reference::MessageName;
 pub use sequence::Sequencer;
 pub use service::ChatService;
-pub use tail::copy::{Change, Changes};
+pub use tail::copy::{Change, Changes, Since};
 pub use tail::feed::{FeedEvent, FeedHandle};
 pub use tail::hub::Hub;
 pub use tail::notice::{Notice, ReadNotice, TypingNotice, WantedNotices};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use eunoe_chat::messaging::{Caller, Change, ChatService, ConversationName, Reader};
+use eunoe_chat::messaging::{Caller, Change, ChatService, ConversationName, Reader, Since};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::env;
 use eunoe_cluster::health::Faults;
@@ -138,7 +138,9 @@ impl Desk {
         let (caller, tenant) = identify(&identity, &request.tenant)?;
         let id = input::conversation_id("conversation_id", &request.conversation_id)?;
         let purpose = input::purpose("purpose", request.purpose)?;
-        let since = input::optional_time("since_time", request.since_time)?;
+        let handled = input::optional_time("handled_time", request.handled_time)?;
+        let since =
+            input::optional_time("since_time", request.since_time)?.map(|wanted| Since { wanted, handled });
         let page = self
             .chat
             .changes(&tenant, &caller, id, &purpose, &request.position, since)

@@ -1,6 +1,5 @@
 // Every change of what a tenant's back end may read, so that its copy stays equal to a fresh read.
 import { create } from "@bufbuild/protobuf";
-import type { Timestamp } from "@bufbuild/protobuf/wkt";
 
 import { checkKeys } from "../calls/keys.js";
 import type { Pool } from "../calls/pool.js";
@@ -112,7 +111,7 @@ class Reader {
       // A start without a position, or at a time, would not report the erasure of what the caller is about to copy.
       if (unread.length > 0 && !isIssued(position)) await save(positions, STREAM, response.position, unread);
       const heads = new Map(response.conversations.map((it) => [it.conversationId, Number(it.headSeq)]));
-      for (const id of unread) yield* this.#read(id, heads.get(id) ?? 0, response.sinceTime);
+      for (const id of unread) yield* this.#read(id, heads.get(id) ?? 0, response);
       if (unread.length > 0 || response.position !== position) await save(positions, STREAM, response.position);
       [position, unread] = [response.position, []];
     }
@@ -128,7 +127,8 @@ class Reader {
    * A node takes the copy to be exactly at its position. So the numbers of a page are saved before it is yielded, and
    * after an interruption, those that the node does not send again are removed.
    */
-  async *#read(conversationId: string, headSeq: number, sinceTime?: Timestamp): AsyncGenerator<Change, void> {
+  async *#read(conversationId: string, headSeq: number, named: pb.WatchChangesResponse): AsyncGenerator<Change, void> {
+    const { sinceTime, handledTime } = named;
     const { pool, purpose, positions, options } = this;
     const [start = "", ...numbers] = await load(positions, conversationId);
     const [saved = "", last = 0] = start.split(":");
@@ -136,7 +136,7 @@ class Reader {
     const keep = (at: string, unfinished: number[] = []): Promise<void> =>
       save(positions, conversationId, at && `${at}:${String(handled)}`, unfinished.map(String));
     for (;;) {
-      const request = { conversationId, purpose, position, sinceTime };
+      const request = { conversationId, purpose, position, sinceTime, handledTime };
       const { response: page } = await unary(pool, pb.DeskService.method.listChanges, request, options);
       const sent = page.changes.map(({ seq }) => Number(seq));
       // The caller may have emptied a copy that the node takes to be whole. From a number, the node restores it.

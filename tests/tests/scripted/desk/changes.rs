@@ -1,6 +1,7 @@
 //! Watches and tails report changes that write no message. The simulator's mirror test covers their combinations.
 
 use std::collections::BTreeSet;
+use std::time::{Duration, SystemTime};
 
 use eunoe_client::desk_types::{ChangeKind, ListChangesRequest, WatchChangesRequest};
 use eunoe_client::{Client, TailEvent, TailStart, input};
@@ -101,6 +102,15 @@ fn a_reader_that_starts_now_or_from_a_number_gets_no_handled_message_as_new() {
             changes(&client, &id, &mut "1".to_owned()).await,
             [("REMOVED", 0), ("RESTORED", 1), ("MESSAGE", 2)]
         );
+
+        // After a reset, the copy gets back what the reader has handled.
+        let after_reset = ListChangesRequest {
+            handled_time: Some((SystemTime::now() + Duration::from_hours(1)).into()),
+            ..request.clone()
+        };
+        let page = client.list_changes(after_reset).await.unwrap();
+        let found = Vec::from_iter(page.changes.iter().map(|it| (it.kind(), it.seq)));
+        assert!(found == [(ChangeKind::Restored, 2)]);
 
         // The reader may have the older message from elsewhere.
         for (call, removed) in [

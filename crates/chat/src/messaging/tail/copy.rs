@@ -25,6 +25,15 @@ const PAGE: ReadLimit = ReadLimit {
 /// No node issues a position at this index of the control group, so the copy may be from any time.
 const UNKNOWN_INDEX: u64 = 0;
 
+/// Where the messages start for a caller that has no copy of a conversation.
+#[derive(Clone, Copy)]
+pub struct Since {
+    /// The caller may have the earlier messages, so it learns only of their changes.
+    pub wanted: TimeMs,
+    /// The caller has had the earlier messages as new, and has since emptied its copy.
+    pub handled: Option<TimeMs>,
+}
+
 /// One step for a copy.
 pub enum Change {
     /// A new message.
@@ -63,7 +72,7 @@ fn withholds(error: &ApiError) -> bool {
 
 impl ChatService {
     /// Returns the changes of a conversation after a position, which is empty if there is no copy. Only then does
-    /// `since` count: the caller may have the earlier messages, so it learns only of their changes.
+    /// `since` count.
     #[boxed]
     pub async fn changes(
         self: &Arc<Self>,
@@ -72,7 +81,7 @@ impl ChatService {
         id: ConversationId,
         purpose: &str,
         position: &str,
-        since: Option<TimeMs>,
+        since: Option<Since>,
     ) -> ApiResult<Changes> {
         if caller.reader()? != Reader::Tenant {
             return Err(ApiError::new(
@@ -175,12 +184,16 @@ impl ChatService {
         caller: &Caller,
         read: PermittedRead,
         old: Option<CopyPosition>,
-        since: Option<TimeMs>,
+        since: Option<Since>,
     ) -> ApiResult<Changes> {
         let id = read.conversation().id;
         let skipped = match since {
-            Some(since) => Some(self.last_before(&read, since).await?),
+            Some(since) => Some(self.last_before(&read, since.wanted).await?),
             None => None,
+        };
+        let handled = match since.and_then(|it| it.handled.filter(|time| *time > it.wanted)) {
+            Some(time) => self.last_before(&read, time).await?,
+            None => Seq(0),
         };
         // Whatever changes after this index is found by the next call.
         let start = self.position(read.conversation(), Seq(0), 0)?;
@@ -211,7 +224,7 @@ impl ChatService {
                 seq,
                 ..start
             },
-            seen: seq,
+            seen: seq.max(handled),
             ..new
         };
         let old = old.or(skipped.map(as_first_stored));

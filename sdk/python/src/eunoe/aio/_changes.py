@@ -121,6 +121,7 @@ class _Reader:
                         conversation_id=conversation_id,
                         purpose=self._purpose,
                         since_time=response.since_time if response.HasField("since_time") else None,
+                        handled_time=response.handled_time if response.HasField("handled_time") else None,
                     )
                     async for change in self._read(listing, head_seq):
                         yield change

@@ -10,14 +10,13 @@ use std::time::Duration;
 
 use eunoe_chat::messaging::{
     Change, ConversationName, EditInput, MaybeErased, MessageRef, MessageView, PageRequest, PageStart,
-    PartContent,
+    PartContent, Since,
 };
 use eunoe_chat::wire;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{ParticipantKind, RedactionReason};
 use eunoe_node::replicas::operator;
 use eunoe_proto::desk::{InboxFilter, ListInboxRequest, WatchChangesRequest};
-use eunoe_types::TimeMs;
 use eunoe_types::{ConversationId, Seq, limits};
 use futures::TryStreamExt as _;
 use rand::rngs::SmallRng;
@@ -106,9 +105,7 @@ fn describe(message: &MessageView) -> String {
 struct Keeper {
     /// Whether it makes the default call, instead of starting with the history.
     starts_now: bool,
-    /// Whether its copy need only have nothing wrong.
-    may_lack: bool,
-    since: Option<TimeMs>,
+    since: Option<Since>,
     position: String,
     positions: BTreeMap<ConversationId, String>,
     copy: Messages,
@@ -140,7 +137,9 @@ impl Keeper {
                 self.positions.clear();
                 self.copy.clear();
             }
-            self.since = wire::optional_time("since_time", response.since_time)?;
+            let handled = wire::optional_time("handled_time", response.handled_time)?;
+            let wanted = wire::optional_time("since_time", response.since_time)?;
+            self.since = wanted.map(|wanted| Since { wanted, handled });
             for changed in &response.conversations {
                 let id = ConversationId(erasure_id(&changed.conversation_id).0);
                 while Box::pin(self.read(calls, id, purpose)).await? {}
@@ -348,12 +347,7 @@ impl Run {
         let source = std::mem::replace(&mut self.sequence.tenant, target);
         let after_move = |violation| format!("after a move, {violation}");
         self.compared(self.sleepy.clone()).await.map_err(after_move)?;
-        // Without the history, a keeper is told to empty its copy, and gets only the recent messages again.
-        let eager = Keeper {
-            may_lack: true,
-            ..self.eager.clone()
-        };
-        self.compared(eager).await.map_err(after_move)?;
+        self.compared(self.eager.clone()).await.map_err(after_move)?;
         self.sequence.tenant = source;
         Ok(())
     }
@@ -380,9 +374,6 @@ impl Run {
                 .await?;
             if keeper.repeats > 0 {
                 return Err("a message was reported as new twice".to_owned());
-            }
-            if keeper.may_lack {
-                fresh.retain(|key, _| keeper.copy.contains_key(key));
             }
             if keeper.copy == fresh {
                 return Ok(keeper);
