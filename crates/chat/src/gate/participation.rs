@@ -108,11 +108,9 @@ impl PolicyGate {
             return Ok(vec![Some(Viewer::TENANT); ids.len()]);
         };
         let viewer = |own: Participant| {
-            let is_visitor = own.row.kind == ParticipantKind::Visitor;
-            let may_read = (is_visitor || !matches!(reader, Reader::Visitor(_))) && !own.is_removed;
-            may_read.then_some(Viewer {
+            (!own.is_removed).then_some(Viewer {
                 member: Some(own.number),
-                is_visitor,
+                is_visitor: own.row.kind == ParticipantKind::Visitor,
             })
         };
         let own = self.participants(tenant, reference, group, ids).await?;
@@ -127,6 +125,11 @@ impl PolicyGate {
                 if let (Some(viewer), Some(other)) = (viewer, other) {
                     viewer.is_visitor |= other.row.kind == ParticipantKind::Visitor;
                 }
+            }
+        }
+        if matches!(reader, Reader::Visitor(_)) {
+            for viewer in &mut viewers {
+                viewer.take_if(|it| !it.is_visitor);
             }
         }
         Ok(viewers)

@@ -8,7 +8,7 @@ import { EunoeError, malformed, present } from "../error.js";
 import * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
 import { byId, byRef } from "../input.js";
 import { type Consent, type ConsentFields, consentFields, recordChoices } from "./consent.js";
-import { folded, settled } from "./spelling.js";
+import { settled } from "./spelling.js";
 import { entriesOf } from "./summaries.js";
 import { isVisitor, seenBy } from "./visitor.js";
 
@@ -85,9 +85,8 @@ export async function findOwnTicket(
   options: CallOptions,
 ): Promise<pb.Conversation | undefined> {
   if (author === undefined || isVisitor(author)) return undefined;
-  // Only the node knows who is one person. It is asked if a visitor's reference is similar or withheld.
-  const mayBe = participants.some((it) => isVisitor(it) && ["", folded(author.subject)].includes(folded(it.subject)));
-  return mayBe ? findAsVisitor(client, id, purpose, author.subject, options) : undefined;
+  // Only the node knows who is one person, by another spelling or by a link.
+  return participants.some(isVisitor) ? findAsVisitor(client, id, purpose, author.subject, options) : undefined;
 }
 
 /** A conversation that is left for the first message to create. */

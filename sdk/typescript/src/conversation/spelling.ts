@@ -11,11 +11,6 @@ function canonical(subject: string): string {
   return subject.replace(INVISIBLE, "").trim().normalize("NFC");
 }
 
-/** Is the same for all spellings that any rule takes for one person. */
-export function folded(subject: string): string {
-  return canonical(subject).toLowerCase().normalize("NFC");
-}
-
 /** Returns the canonical form if the tenant takes it for the same person. Only another form needs a call. */
 export async function settled(client: Client, subject: string, options?: CallOptions): Promise<string> {
   const form = canonical(subject);

@@ -15,9 +15,8 @@ async def _as_visitor(
     client: Parts, found: types.Conversation, purpose: str, author: types.Participant
 ) -> types.Conversation | None:
     """Returns what an agent or a bot may see if they are one of the visitors, as on their own HR ticket."""
-    # Only the node knows who is one person. It is asked if a visitor's reference is similar or withheld.
-    visitors = {_spelling.folded(it.subject) for it in found.participants if it.kind == _start.VISITOR}
-    if not author.subject or visitors.isdisjoint(("", _spelling.folded(author.subject))):
+    # Only the node knows who is one person, by another spelling or by a link.
+    if not author.subject or all(it.kind != _start.VISITOR for it in found.participants):
         return None
     try:
         name = types.ConversationName(id=found.id, as_visitor=author.subject)
