@@ -19,6 +19,7 @@ use eunoe_client::types::{
 use eunoe_types::{Role, reference};
 use serde_json::json;
 
+use crate::consent_spellings;
 use crate::formats::decisions::{self, Line, Mapping};
 use crate::input::Passes;
 use crate::place::{Place, malformed};
@@ -56,6 +57,8 @@ struct Counts {
     erased: u64,
     being_erased: u64,
     skipped: usize,
+    /// The withdrawals that are repeated under another spelling.
+    other_spellings: usize,
     /// The withdrawals that end stored data.
     removals: Vec<(Place, EndedData)>,
 }
@@ -89,6 +92,7 @@ impl Counts {
             "lines": lines,
             "skipped": self.skipped,
             "removals": Vec::from_iter(self.removals.iter().map(removal)),
+            "other_spellings": self.other_spellings,
             "dry_run": dry_run,
             "in_force": self.in_force,
             "paused": self.paused,
@@ -113,6 +117,10 @@ impl Counts {
         };
         if self.skipped > 0 {
             text += &format!("; --states leaves out {}", self.skipped);
+        }
+        if self.other_spellings > 0 {
+            let withdrawals = output::counted(self.other_spellings as u64, "withdrawal");
+            text += &format!("\n{withdrawals} also for an address in another letter case");
         }
         for (place, ended) in &self.removals {
             let conversations = output::counted(ended.conversations, "conversation");
@@ -184,7 +192,12 @@ impl Sender {
         let bar = output::spinner();
         for (done, batch) in (0..).step_by(BATCH).zip(lines.chunks(BATCH)) {
             bar.set_message(format!("{done} of {} lines", lines.len()));
-            for outcome in self.send(batch, false).await?.outcomes() {
+            let response = self.send(batch, false).await?;
+            for (_, outcome) in batch
+                .iter()
+                .zip(response.outcomes())
+                .filter(|(line, _)| !line.is_copy)
+            {
                 counts.add(outcome)?;
             }
         }
@@ -253,15 +266,20 @@ pub async fn run(global: &Global, arguments: ConsentImportArgs) -> Result<(), Fa
         },
     };
     sender.validate(&file.lines).await?;
-    let kept = Vec::from_iter(
+    let mut kept = Vec::from_iter(
         file.lines
             .iter()
             .filter(|line| !erased.has_subject(&line.decision.subject)),
     );
     let policy = sender.client.get_processing_policy(Default::default()).await?;
+    let erased = (file.lines.len() - kept.len()) as u64;
+    let copies = consent_spellings::copies(&sender.client, &kept).await?;
+    kept.extend(&copies);
+    kept.sort_by_key(|line| line.order());
     let mut counts = Counts {
         skipped: file.skipped,
-        erased: (file.lines.len() - kept.len()) as u64,
+        erased,
+        other_spellings: copies.len(),
         removals: sender
             .removals(last_words(&kept, policy.reference_rule())?)
             .await?,

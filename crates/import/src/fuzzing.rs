@@ -56,7 +56,7 @@ pub fn is_consents(file: &Bytes) -> bool {
     let Ok(read) = decisions::read(&Passes::of_bytes(file.to_vec()), settings, &Default::default()) else {
         return false;
     };
-    assert!(read.lines.iter().rev().is_sorted_by_key(|line| line.time));
+    assert!(read.lines.iter().rev().is_sorted_by_key(|line| line.time()));
     true
 }
 

@@ -4,6 +4,7 @@
 
 mod batch;
 mod chat;
+mod consent_spellings;
 pub mod consents;
 mod creator;
 mod decode;

@@ -65,7 +65,23 @@ pub(crate) struct Mapping {
 pub(crate) struct Line {
     pub(crate) place: Place,
     pub(crate) decision: ImportedDecision,
-    pub(crate) time: Millis,
+    /// Whether it repeats a withdrawal under another spelling, and is not in the file.
+    pub(crate) is_copy: bool,
+}
+
+impl Line {
+    pub(crate) fn time(&self) -> Millis {
+        let time = self.decision.time.unwrap_or_default();
+        time.seconds * 1_000 + Millis::from(time.nanos / 1_000_000)
+    }
+
+    /// Sorts the newest first, and a withdrawal before a consent of the same time.
+    pub(crate) fn order(&self) -> (Reverse<Millis>, bool) {
+        (
+            Reverse(self.time()),
+            self.decision.state() == PurposeState::Consented,
+        )
+    }
 }
 
 /// The content of a file.
@@ -273,7 +289,7 @@ fn line(
     Ok(Some(Line {
         place: remarks.place,
         decision,
-        time,
+        is_copy: false,
     }))
 }
 
@@ -315,8 +331,7 @@ pub(crate) fn read(file: &Passes, mut settings: Settings, mapping: &Mapping) -> 
         read.warnings.inspect(remarks);
         Ok(())
     })?;
-    read.lines
-        .sort_by_key(|it| (Reverse(it.time), it.decision.state() == PurposeState::Consented));
+    read.lines.sort_by_key(Line::order);
     read.file_id = digest.finalize().into();
     Ok(read)
 }
@@ -340,7 +355,7 @@ mod tests {
     fn rows(decisions: &Decisions) -> Vec<(&str, PurposeState, Millis)> {
         let lines = decisions.lines.iter();
         lines
-            .map(|it| (it.decision.subject.as_str(), it.decision.state(), it.time))
+            .map(|it| (it.decision.subject.as_str(), it.decision.state(), it.time()))
             .collect()
     }
 

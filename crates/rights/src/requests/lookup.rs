@@ -13,7 +13,7 @@ use eunoe_chat::ledger::buffer::Object;
 use eunoe_chat::page_token::{data_lists, decode_cursor, encode_cursor, list_of};
 use eunoe_chat::storage::reach::{self, Reach};
 use eunoe_chat::wire::required;
-use eunoe_cluster::api_error::ApiResult;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{self, Stage};
 use eunoe_core::data::RecordOf;
 use eunoe_core::record::{Collection, RecordName, StoredRecord};
@@ -55,7 +55,12 @@ impl RequestService {
         request: FindSubjectsRequest,
         caller: &Caller,
     ) -> ApiResult<FindSubjectsResponse> {
-        required("query", &request.query, QUERY_BYTES_MAX)?;
+        let addresses = &request.addresses;
+        if addresses.is_empty() {
+            required("query", &request.query, QUERY_BYTES_MAX)?;
+        } else if request.in_messages || !request.query.is_empty() {
+            return Err(ApiError::invalid("addresses", "must be empty with a query"));
+        }
         let tenant = self.context.start_call(tenant_id).await?;
         let visit = self.ledger.visit(tenant_id, caller, Object::Lookup, "").await?;
         let query = request.query.clone();
@@ -75,12 +80,15 @@ impl RequestService {
             compared: 0,
         };
         let next_page_token = match request.in_messages {
+            _ if !addresses.is_empty() => {
+                as_scan(Box::pin(self.scan_spellings(&mut lookup, addresses, token))).await?
+            }
             true => as_scan(Box::pin(self.scan_messages(&mut lookup, token))).await?,
             false => as_scan(Box::pin(self.scan_attributes(&mut lookup, token))).await?,
         };
         let mut found = lookup.found;
         let compared = lookup.compared;
-        if !request.in_messages && request.page_token.is_empty() {
+        if !request.in_messages && addresses.is_empty() && request.page_token.is_empty() {
             self.find_reference(tenant_id, &request.query, &mut found).await?;
         }
         if let Some(visit) = visit {

@@ -6,6 +6,7 @@ pub mod link;
 mod lookup;
 mod mentions;
 mod moving;
+mod spellings;
 
 use std::sync::Arc;
 

@@ -189,6 +189,37 @@ fn a_consent_does_not_outlive_the_withdrawal_under_another_spelling() {
 }
 
 #[test]
+fn a_withdrawal_reaches_its_address_in_any_letter_case() {
+    run_with(Setup::one_node(), async |cluster| {
+        let shop = Tenant::with_policy(cluster, "cased").await;
+        let stored = [
+            consent("Anna@x.eu", 2020),
+            consent("bert@x.eu", 2020),
+            consent("cleo@x.eu", 2022),
+            withdrawal("Dana@x.eu", 2021),
+            consent("aB", 2020),
+        ];
+        shop.run(&import(&shop, &stored)).await;
+        let later = [
+            withdrawal("anna@x.eu", 2021),
+            withdrawal("BERT@x.eu", 2021),
+            withdrawal("Cleo@x.eu", 2021),
+            consent("dana@x.eu", 2020),
+            withdrawal("Ab", 2021),
+        ];
+        let result = shop.run(&import(&shop, &later)).await;
+        let counted = ["in_force", "superseded", "other_spellings"].map(|key| &result[key]);
+        assert_eq!(counted, [4, 1, 4]);
+        for subject in ["Anna@x.eu", "bert@x.eu", "dana@x.eu"] {
+            assert_eq!(state(&shop, subject).await, json!(["WITHDRAWN", 2]), "{subject}");
+        }
+        assert_eq!(state(&shop, "cleo@x.eu").await, json!(["CONSENTED", 2]));
+        // Other ids that differ in case are two people.
+        assert_eq!(state(&shop, "aB").await, json!(["CONSENTED", 1]));
+    });
+}
+
+#[test]
 fn an_imported_objection_keeps_its_time_and_opens_one_case() {
     run_with(Setup::one_node(), async |cluster| {
         let shop = Tenant::with_policy(cluster, "objecting").await;

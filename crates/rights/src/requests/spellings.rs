@@ -1,0 +1,87 @@
+//! Finds the people whose reference is an e-mail address in another letter case. A key is stored under a MAC of its
+//! exact reference, so this has to read the reference of every person.
+
+use std::collections::{HashMap, HashSet};
+
+use eunoe_chat::page_token::{decode_cursor, encode_cursor};
+use eunoe_chat::wire::bounded;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::control;
+use eunoe_proto::rights::FoundSubject;
+use eunoe_types::{KeyKind, Kid, limits, reference};
+use futures::future::try_join_all;
+
+use super::RequestService;
+use super::lookup::{Lookup, PEOPLE};
+use crate::stored::reference_of;
+
+/// Maximum addresses of a call. That many fit a request of 4 MiB.
+const ADDRESSES_MAX: usize = 25_000;
+/// The number of people after which a page ends.
+const BUDGET: u64 = 20_000;
+
+/// Returns the given spellings of each address, by its folded form.
+fn by_folded(addresses: &[String]) -> ApiResult<HashMap<String, HashSet<&str>>> {
+    if addresses.len() > ADDRESSES_MAX {
+        return Err(ApiError::invalid("addresses", "must be at most 25,000"));
+    }
+    let mut spellings = HashMap::<_, HashSet<_>>::new();
+    for address in addresses {
+        bounded("addresses", address, 1, limits::REFERENCE_BYTES_MAX)?;
+        if !address.contains('@') {
+            return Err(ApiError::invalid("addresses", "must be e-mail addresses"));
+        }
+        let given = spellings.entry(reference::folded(address)).or_default();
+        given.insert(address.as_str());
+    }
+    Ok(spellings)
+}
+
+impl RequestService {
+    /// Compares the references of a page of people, and returns the token of the next page.
+    pub(super) async fn scan_spellings(
+        &self,
+        lookup: &mut Lookup,
+        addresses: &[String],
+        token: &str,
+    ) -> ApiResult<String> {
+        let spellings = by_folded(addresses)?;
+        let (_, after) = decode_cursor(token, |list, kid| list == 0 && kid.len() == size_of::<Kid>())?;
+        let mut after = Kid::try_from(&after[..]).ok();
+        let groups = &self.context.groups;
+        let tenant = lookup.question.tenant;
+        self.context.barrier_of_all().await?;
+        loop {
+            let page = groups
+                .control()
+                .with_view(|view| control::children(view, &tenant, after.as_ref()))??;
+            let Some(&(last, _)) = page.last() else {
+                return Ok(String::new());
+            };
+            lookup.compared += page.len() as u64;
+            let mut people = Vec::new();
+            for (kid, _) in page {
+                let key = groups.key_state(&kid)?;
+                people.extend(key.filter(|key| key.kind == KeyKind::Subject.tag()).map(|_| kid));
+            }
+            let reads = people
+                .iter()
+                .map(|kid| reference_of(&self.context, &self.ledger, *kid));
+            for (kid, subject) in people.iter().zip(try_join_all(reads).await?) {
+                let given = spellings.get(&reference::folded(&subject));
+                if given.is_some_and(|given| given.iter().any(|it| *it != subject)) {
+                    let found = FoundSubject {
+                        subject,
+                        by_reference: true,
+                        ..FoundSubject::default()
+                    };
+                    lookup.found.insert(*kid, found);
+                }
+            }
+            if lookup.compared >= BUDGET || lookup.found.len() >= PEOPLE {
+                return Ok(encode_cursor(0, &last.0));
+            }
+            after = Some(last);
+        }
+    }
+}
