@@ -48,6 +48,8 @@ pub struct RequestedErasure {
     /// If the erasure is that of the whole tenant: the ticket for the request's own erasure, which starts when that is
     /// cancelled.
     pub ticket_after_cancellation: Option<String>,
+    /// With `accept_deferral`: the error with which the call would have failed, if the erasure has not started.
+    pub deferral: Option<ClientError>,
 }
 
 /// The result of [`Erasures::wait_for`].
@@ -88,9 +90,13 @@ impl<'a> Erasures<'a> {
         let request_id = request.request_id.clone();
         let rpc = |channel, request| async move { stub(channel).request_erasure(request).await };
         let reply = self.client.call(Repeat::Safe, request, rpc).await?;
+        let erasure = present(reply.erasure)?;
         Ok(RequestedErasure {
-            erasure: present(reply.erasure)?,
             created: reply.created,
+            deferral: reply
+                .deferral
+                .map(|it| ClientError::deferred(it.reason, &it.message, &erasure.id)),
+            erasure,
             ticket: Some(reply.ticket).filter(|ticket| !ticket.is_empty()),
             request_id,
             conversations: reply.conversations,

@@ -62,6 +62,20 @@ impl ClientError {
         }
     }
 
+    /// A node has recorded an erasure, and deferred it.
+    pub(crate) fn deferred(reason: String, message: &str, erasure: &str) -> Self {
+        Self {
+            reason: reason.into(),
+            outcome: Outcome::Partial,
+            is_from_node: true,
+            ..Self::local(
+                ErrorCode::FailedPrecondition,
+                "",
+                format!("{message}; its id is {erasure}"),
+            )
+        }
+    }
+
     /// The context's certificates, keys or addresses are unusable.
     pub(crate) fn bad_context(message: impl Into<Cow<'static, str>>) -> Self {
         Self::local(ErrorCode::InvalidArgument, "BAD_CONTEXT", message)

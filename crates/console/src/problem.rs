@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use eunoe_cli_common::failure::Failure;
-use eunoe_client::{ClientError, ErrorCode, Outcome};
+use eunoe_client::{ClientError, ErrorCode};
 use eunoe_views::findings::FIX_CONNECTION;
 use maud::{Html, html};
 
@@ -23,8 +23,6 @@ pub(crate) struct Problem {
     detail: String,
     /// The cluster's reason, if it refused.
     pub(super) reason: String,
-    /// Whether the cluster has recorded an erasure that it defers.
-    pub(super) is_deferral: bool,
 }
 
 impl Problem {
@@ -35,7 +33,6 @@ impl Problem {
             advice,
             detail: detail.to_owned(),
             reason: String::new(),
-            is_deferral: false,
         }
     }
 
@@ -137,8 +134,7 @@ impl From<Failure> for Problem {
         };
         Self {
             reason: error.reason.to_string(),
-            is_deferral: error.outcome == Outcome::Partial
-                && ["LEGAL_HOLD", "RESTORE_UNCONFIRMED", "TENANT_MOVING"].contains(&&*error.reason),
+
             ..Self::of_error(error)
         }
     }

@@ -136,6 +136,8 @@ capabilities! {
         NamedPositions,
         /// A new tenant's references are compared in their canonical form.
         CanonicalReferences,
+        /// A deferred erasure has a row.
+        Deferrals,
     }
 }
 

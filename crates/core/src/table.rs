@@ -277,6 +277,8 @@ pub(crate) const JOURNAL_ORDER: u8 = 0xb5;
 pub(crate) const BRAKE_CHARGES: u8 = 0xb6;
 /// Control group: the size of the transparency log from which new tenants have canonical references. It has one row.
 pub(crate) const CANONICAL_SINCE: u8 = 0xb7;
+/// The request of a deferred erasure, by its target.
+pub(crate) const DEFERRAL: u8 = 0xb8;
 
 /// Builds a key of `table` from its parts.
 pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {

@@ -4,10 +4,10 @@
 use eunoe_chat::call::CallContext;
 use eunoe_chat::ledger::AccessLedger;
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::control::{Command, ErasureRow, KeyState, RequestErasure};
+use eunoe_core::control::{self, Command, Deferral, ErasureRow, KeyState, RequestErasure};
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::record::{Job, Status};
-use eunoe_types::{ErasureId, Fault, Kid};
+use eunoe_types::{ErasureId, Fault, Kid, TimeMs};
 
 /// Parses a key id in a record.
 pub(crate) fn stored_kid(bytes: &[u8]) -> Result<Kid, Fault> {
@@ -34,7 +34,7 @@ pub(crate) fn job_name(tenant: Kid, kid: Kid) -> RecordName {
     RecordName::new(Collection::Job, tenant, kid.0)
 }
 
-/// Returns the erasure that waits in a job.
+/// Returns the request that a job carries, as in a move or before cluster version 19.
 pub(crate) fn deferred_request(job: &Job) -> Result<Option<RequestErasure>, Fault> {
     match Command::decode(&job.erasure) {
         _ if job.erasure.is_empty() => Ok(None),
@@ -43,22 +43,38 @@ pub(crate) fn deferred_request(job: &Job) -> Result<Option<RequestErasure>, Faul
     }
 }
 
-/// Returns the job of a key, without an erasure that has started.
-pub(crate) fn pending_job(context: &CallContext, tenant: Kid, kid: Kid) -> ApiResult<Job> {
-    let job = context
-        .records()
-        .get::<Job>(&job_name(tenant, kid))?
-        .map(|job| job.value)
-        .unwrap_or_default();
-    Ok(match deferred_request(&job)? {
-        Some(request) if context.erasure_row(&request.id)?.is_none() => job,
-        Some(_) | None => Job::default(),
-    })
+/// Returns the deferred erasure that a job carries, unless it has started.
+pub(crate) fn deferral_in(context: &CallContext, job: &Job) -> ApiResult<Option<Deferral>> {
+    let Some(request) = deferred_request(job)? else {
+        return Ok(None);
+    };
+    if context
+        .erasure_row(&request.id)?
+        .is_some_and(|row| row.target == request.target)
+    {
+        return Ok(None);
+    }
+    Ok(Some(Deferral {
+        request,
+        is_joined: job.is_joined,
+        lifted: (job.lifted_ms > 0).then_some(TimeMs(job.lifted_ms)),
+        // Every key is later than the log's first entry.
+        fence_leaf: job.covers_newer_key.then_some(0),
+    }))
 }
 
-/// Returns the id of a key's deferred erasure, from this node's state.
-pub(crate) fn deferred_id(context: &CallContext, tenant: Kid, kid: Kid) -> ApiResult<Option<ErasureId>> {
-    Ok(deferred_request(&pending_job(context, tenant, kid)?)?.map(|request| request.id))
+/// Returns a key's deferred erasure, also if its job still carries it.
+pub(crate) fn deferral_of(context: &CallContext, tenant: Kid, kid: Kid) -> ApiResult<Option<Deferral>> {
+    // The job comes first, because the erasure may become a row in between.
+    let job = context.records().get::<Job>(&job_name(tenant, kid))?;
+    match context
+        .groups
+        .control()
+        .with_view(|view| control::deferral(view, &kid))??
+    {
+        Some(deferral) => Ok(Some(deferral)),
+        None => job.map_or(Ok(None), |job| deferral_in(context, &job.value)),
+    }
 }
 
 /// Returns the erasure that has fenced a key.

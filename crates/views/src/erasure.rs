@@ -107,6 +107,9 @@ pub(crate) fn erasure_json(erasure: &Erasure) -> Map<String, Value> {
     if erasure.braked {
         insert("braked", true.into());
     }
+    if erasure.deferred {
+        insert("deferred", true.into());
+    }
     insert_time(&mut object, "requested_at_ms", erasure.request_time.as_ref());
     insert_time(&mut object, "fenced_at_ms", erasure.fence_time.as_ref());
     insert_time(&mut object, "hold_ends_at_ms", erasure.hold_end_time.as_ref());
@@ -143,6 +146,7 @@ pub fn erasure_text(erasure: &Erasure) -> String {
             format!(", beyond the tenant's budget, so held until {end} unless a DPO releases it")
         }
         (ErasureState::Fenced, Some(end)) => format!(", held until {end}"),
+        _ if erasure.deferred => ", deferred (see `eunoe hold deferred`)".to_owned(),
         _ => String::new(),
     };
     let missing = match erasure.missing_nodes.as_slice() {

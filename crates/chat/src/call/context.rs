@@ -253,8 +253,9 @@ impl CallContext {
 
     /// Like [`Self::propagate_fences`], for an erasure that this call has created. Its own entry serves as the barrier.
     pub async fn propagate_new_erasure(&self, id: &ErasureId) -> ApiResult<()> {
-        let is_stored = |view: &dyn StateView| Ok(control::erasure(view, id)?.is_some());
-        match self.groups.wait_for_own_command(is_stored).await {
+        let is_fenced =
+            |view: &dyn StateView| Ok(control::erasure(view, id)?.is_some_and(|row| row.has_started()));
+        match self.groups.wait_for_own_command(is_fenced).await {
             true => self.propagate(self.control_index()).await,
             false => self.propagate_fences().await,
         }

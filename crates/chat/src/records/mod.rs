@@ -446,6 +446,9 @@ fn rejection_error(rejection: control::Rejection) -> ApiError {
             ApiError::new(ErrorCode::ResourceExhausted, "TOO_MANY_HOLDS", message)
         }
         control::Rejection::RequestIdReused => ApiError::request_id_reused(),
+        control::Rejection::TooLate | control::Rejection::Superseded => {
+            ApiError::precondition("TOO_LATE", "the erasure can no longer be cancelled")
+        }
         _ => ApiError::internal("the control group rejected a write of records"),
     }
 }

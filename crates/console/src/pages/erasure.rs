@@ -124,6 +124,7 @@ pub(super) fn reason(erasure: &Erasure) -> String {
 
 pub(super) fn status(erasure: &Erasure) -> Html {
     let (tone, label) = match erasure.state() {
+        ErasureState::Requested if erasure.deferred => (Tone::Warn, "Deferred"),
         ErasureState::Requested => (Tone::Warn, "Awaits a second person"),
         ErasureState::Fenced => (Tone::Warn, STAGES[0].0),
         ErasureState::Rekeyed => (Tone::Warn, STAGES[1].0),

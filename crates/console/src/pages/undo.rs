@@ -62,7 +62,7 @@ pub(crate) async fn preview_cancel(visit: &Visit) -> Result<Html, Problem> {
 pub(crate) async fn cancel(visit: &Visit) -> Result<Reply, Problem> {
     let id = visit.query.id()?;
     let cancelled = ask(visit.client().await?.erasures().cancel(id)).await?;
-    // A deferred erasure never started, so it has no page.
+    // The deferred erasures are listed with the holds.
     Ok(Reply::Redirect(match cancelled.fence_time {
         Some(_) => format!("erasure?id={id}"),
         None => "holds".to_owned(),

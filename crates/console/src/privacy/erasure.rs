@@ -54,6 +54,7 @@ pub(super) async fn request(person: &Person<'_>) -> Result<Reply, Problem> {
         reason: ErasureReason::SubjectRequest.into(),
         // The receipt must exist before the link expires.
         urgent: true,
+        accept_deferral: true,
         ..Default::default()
     };
     // The SDK limits the wait. An earlier end would lose the ticket.
@@ -70,7 +71,7 @@ pub(super) async fn request(person: &Person<'_>) -> Result<Reply, Problem> {
                     .insert(person.token, ticket, TICKET_LIFETIME);
             }
         }
-        Err(problem) if problem.is_deferral || problem.reason == "ERASED" => {}
+        Err(problem) if problem.reason == "ERASED" => {}
         Err(problem) => return Err(problem),
     }
     Ok(person.to_first_page())

@@ -43,6 +43,10 @@ pub(super) async fn page(person: &Person<'_>) -> Result<Html, Problem> {
         (person.whose(&described.subject))
         @if !described.has_data { p.notice { (l.text("nothing_stored")) } }
         @if is_deferred { p.notice.warn { (l.text("erased_later")) } }
+        @if is_deferred && person.visit.console.tickets.get(person.token).is_some() {
+            p { (l.text("ticket_about")) }
+            p.actions { a.button href=(person.href("ticket")) { (l.text("get_ticket")) } }
+        }
         @if let Some(restriction) = status.restriction.filter(|it| it.time.is_some()) { p.notice.warn { (l.with("restricted_since", &[l.time(restriction.time)])) } }
         (card(l.text("notice"), html! {
             (notices(l, &described.notices))

@@ -96,6 +96,7 @@ fn key_row() -> impl Strategy<Value = KeyStateRow> {
 fn erasure_row() -> impl Strategy<Value = ErasureRow> {
     let state = prop_oneof![
         Just(ErasureState::Requested),
+        Just(ErasureState::Deferred),
         Just(ErasureState::Fenced),
         any::<(u64, u64)>().prop_map(|(epoch, time)| ErasureState::Rekeyed {
             epoch,

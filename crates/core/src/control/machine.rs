@@ -106,6 +106,7 @@ fn effects_of(txn: &Txn<'_>, command: &Command<'_>) -> Result<Vec<Effect>, Fault
         && !batch.is_binding
         && batch.adoptions.is_empty()
         && batch.logged.is_empty()
+        && batch.deferral.is_none()
         && batch
             .writes
             .iter()

@@ -63,6 +63,7 @@ pub use erasure::brake::{
 pub use erasure::command::{
     CancelErasure, REASON_RETENTION, REASON_SUBJECT_REQUEST, RequestErasure, requester,
 };
+pub use erasure::deferral::{Deferral, DeferralStep, deferral, has_deferrals};
 pub use erasure::epoch_command::chunk_digest;
 pub use erasure::epoch_command::{
     Decommission, EpochChunk, EpochLeafRow, EvidenceKind, ShareEpoch, StartEpoch, SwitchEpoch, is_plain,

@@ -254,6 +254,7 @@ impl AccountabilityService {
             adoptions: Vec::new(),
             is_binding: true,
             logged: vec![statement(tenant_id, document, &salt).digest()],
+            deferral: None,
         };
         records::propose(&self.context.groups, tenant, RightsAction::Write(batch)).await
     }

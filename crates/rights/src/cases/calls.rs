@@ -18,7 +18,7 @@ use super::CaseService;
 use super::deadline::{self, end_of_months};
 use super::store::case_closed;
 use crate::cascade::survey;
-use crate::stored::{deferred_id, fence_of};
+use crate::stored::{deferral_of, fence_of};
 
 /// Maximum cases per page, which keeps a page of the longest texts below 3 MiB.
 const PAGE_MAX: usize = 200;
@@ -153,7 +153,7 @@ impl CaseService {
             subject.current_key(),
             self.gate.keys(subject, Reach::Named)?.waiting().last(),
         ) {
-            (Some(kid), _) => deferred_id(&self.context, subject.tenant, kid)?,
+            (Some(kid), _) => deferral_of(&self.context, subject.tenant, kid)?.map(|it| it.request.id),
             (None, Some(kid)) => fence_of(&self.context, *kid)?
                 .filter(|(_, row)| row.is_waiting())
                 .map(|(id, _)| id),

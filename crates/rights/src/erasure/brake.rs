@@ -7,7 +7,9 @@ use eunoe_chat::storage::scan::{Conversations, served_person};
 use eunoe_chat::wire::{bounded, optional_time, timestamp, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::StateView;
-use eunoe_core::control::{self, Brake, BrakeCommand, Command, ErasureRow, Releases, Reply, RequestErasure};
+use eunoe_core::control::{
+    self, Brake, BrakeCommand, Command, Deferral, ErasureRow, Releases, Reply, RequestErasure,
+};
 use eunoe_core::data::Profile;
 use eunoe_crypto::{EventKey, KeyKind};
 use eunoe_proto::erasure::{
@@ -19,7 +21,7 @@ use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 
 use super::ErasureService;
 use super::cancel::ErasureCanceller;
-use super::request::erasure_rejection;
+use super::request::{ErasureView, erasure_rejection};
 use crate::cascade::covered;
 use crate::stored::fence_of;
 
@@ -202,7 +204,7 @@ impl ErasureService {
 
         let mut selected = self.select(page.iter().map(|(id, row)| Asked::of(*id, row)), &selection)?;
         if cancels && token.is_none() {
-            let first = page.first().map(|(_, row)| row.requested);
+            let first = page.first().map(|(_, row)| row.fenced.0);
             selected.extend(self.select_deferred(tenant, first, &selection)?);
         }
         for asked in selected.iter().filter(|_| !request.dry_run) {
@@ -260,7 +262,7 @@ impl ErasureService {
                         .with_view(|view| control::braked(view, &erasure))??
                         .is_some()
                 {
-                    self.try_cancel(tenant, id, by).await?;
+                    is_cancelled(self.cancel_for(tenant, &id, by).await)?;
                 }
             }
         }
@@ -302,22 +304,14 @@ impl ErasureService {
             since: Some(since),
             ..selection.clone()
         };
-        let mut selected = Vec::new();
-        let mut after = None;
-        loop {
-            let (page, last) = self.rights.deferred_page(tenant, after.as_ref())?;
-            let asked = page.into_iter().map(|(_, request)| Asked {
-                id: request.id,
-                target: request.target,
-                requester: request.requester,
-                time: request.time,
-            });
-            selected.extend(self.select(asked, &selection)?);
-            after = last;
-            if after.is_none() {
-                return Ok(selected);
-            }
-        }
+        let deferrals = self.rights.deferrals(tenant, None, usize::MAX)?;
+        let asked = deferrals.into_iter().map(|Deferral { request, .. }| Asked {
+            id: request.id,
+            target: request.target,
+            requester: request.requester,
+            time: request.time,
+        });
+        self.select(asked, &selection)
     }
 
     /// Releases those that others have requested, and returns their number.
@@ -354,15 +348,19 @@ impl ErasureService {
     }
 
     async fn try_cancel(&self, tenant: &TenantId, id: ErasureId, by: &ErasureCanceller) -> ApiResult<bool> {
-        match Box::pin(self.cancel(tenant, &id, by)).await {
-            Ok(_) => Ok(true),
-            Err(error)
-                if ["TOO_LATE", "ASKED_AGAIN"].contains(&error.reason)
-                    || error.code == ErrorCode::NotFound =>
-            {
-                Ok(false)
-            }
-            Err(error) => Err(error),
+        is_cancelled(Box::pin(self.cancel(tenant, &id, by)).await)
+    }
+}
+
+/// Returns whether a cancellation took effect, unless it failed for another cause than the erasure's state.
+fn is_cancelled(result: ApiResult<ErasureView>) -> ApiResult<bool> {
+    match result {
+        Ok(_) => Ok(true),
+        Err(error)
+            if ["TOO_LATE", "ASKED_AGAIN"].contains(&error.reason) || error.code == ErrorCode::NotFound =>
+        {
+            Ok(false)
         }
+        Err(error) => Err(error),
     }
 }

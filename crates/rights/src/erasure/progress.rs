@@ -89,7 +89,8 @@ impl ErasureService {
         Ok(row.is_some_and(|row| matches!(row.state, KeyState::Erased { .. })))
     }
 
-    /// Lists a tenant's erasures, newest first, starting after a token. Also returns the next page's token.
+    /// Lists a tenant's deferred erasures and then the others, newest first, starting after a token. Also returns the next
+    /// page's token.
     #[boxed]
     pub async fn erasures(
         &self,
@@ -97,28 +98,43 @@ impl ErasureService {
         size: usize,
         token: Option<&str>,
     ) -> ApiResult<(Vec<ErasureView>, Option<String>)> {
-        let before = token.map(decode_number).transpose()?;
-        let tenant = self.context.tenant_despite_move(tenant).await?;
+        let tenant = self.context.tenant_despite_move(tenant).await?.key().kid();
         self.context.keys.barrier().await?;
-        let kid = tenant.key().kid();
-        let control = self.context.groups.control();
-        let page = control.with_view(|view| {
-            let rows = control::erasures_of(view, &kid, before, size + 1)?;
-            rows.into_iter()
-                .map(|(id, row)| load_erasure_view(view, id, row))
+        let mut ids = Vec::new();
+        let mut before = None;
+        // After a deferred erasure, the token is its target's key, which is longer than any number.
+        let after = token.and_then(|token| Kid::try_from(&hex::decode(token).ok()?[..]).ok());
+        match token.filter(|_| after.is_none()) {
+            Some(token) => before = Some(decode_number(token)?),
+            None => ids.extend(
+                self.rights
+                    .deferrals(tenant, after, size + 1)?
+                    .iter()
+                    .map(|it| it.request.id),
+            ),
+        }
+        let mut page = self.context.groups.control().with_view(|view| {
+            let mut rows = Vec::new();
+            for id in ids {
+                let row = control::erasure(view, &id)?.filter(|row| row.state == ErasureState::Deferred);
+                rows.extend(row.map(|row| (id, row)));
+            }
+            rows.extend(control::erasures_of(view, &tenant, before, size + 1)?);
+            let rows = rows.into_iter().take(size + 1);
+            rows.map(|(id, row)| load_erasure_view(view, id, row))
                 .collect::<Result<Vec<_>, Fault>>()
         })??;
         let is_last = page.len() <= size;
-        let mut page = page
-            .into_iter()
-            .map(|view| self.with_note(view))
-            .collect::<ApiResult<Vec<_>>>()?;
         page.truncate(size);
-        let next = page
-            .last()
-            .filter(|_| !is_last)
-            .map(|view| encode_number(view.row.number));
-        Ok((page, next))
+        let next =
+            page.last()
+                .filter(|_| !is_last)
+                .map(|view| match view.row.state == ErasureState::Deferred {
+                    true => hex::encode(view.row.target.0),
+                    false => encode_number(view.row.number),
+                });
+        let page = page.into_iter().map(|view| self.with_note(view));
+        Ok((page.collect::<ApiResult<_>>()?, next))
     }
 
     /// Streams an erasure's current state and every later change. The stream ends after the first state that

@@ -17,7 +17,7 @@ use super::ErasureService;
 pub use crate::cascade::Coverage;
 use crate::cascade::CurrentShards;
 use crate::clearance::{Cause, Obstacle, outage};
-use crate::stored::deferred_id;
+use crate::stored::deferral_of;
 use crate::subjects::erasing::{Order, Started};
 
 use eunoe_chat::gate::permit::Refusal;
@@ -115,6 +115,8 @@ pub struct ErasureResponse {
     pub recipients: Vec<String>,
     /// For a person whose erasure this request started: the conversations that it found, if that is known.
     pub coverage: Option<Coverage>,
+    /// Why the erasure is deferred, as the error for a caller who takes OK for FENCED.
+    pub deferral: Option<ApiError>,
 }
 
 impl ErasureService {
@@ -126,12 +128,14 @@ impl ErasureService {
         caller: &Caller,
         request: ErasureRequest,
     ) -> ApiResult<ErasureResponse> {
-        self.erase_and_tell_id(tenant_id, caller, request, &mut None)
-            .await
+        let mut response = self
+            .erase_and_tell_id(tenant_id, caller, request, &mut None)
+            .await?;
+        response.deferral.take().map_or(Ok(response), Err)
     }
 
-    /// Like [`erase`](Self::erase), and sets `resolved` to the erasure's id as soon as that is known. A call can fail
-    /// and still have an effect, as when a legal hold defers the erasure.
+    /// Like [`erase`](Self::erase), but it also returns a deferred erasure. It sets `resolved` to the erasure's id as soon
+    /// as that is known, because a call can fail and still have an effect.
     #[boxed]
     pub async fn erase_and_tell_id(
         &self,
@@ -166,35 +170,45 @@ impl ErasureService {
             false => Vec::new(),
         };
         Box::pin(self.note_request(tenant_id, caller, &request.target, target)).await?;
-        let (reply, coverage) = match Box::pin(self.start_or_join(&order, &request.person)).await? {
-            Ok(started) => started,
-            Err(obstacle) => return Err(Box::pin(self.defer(&order, obstacle)).await),
-        };
-        match reply {
-            Reply::Erasure { id, created } => {
+        let mut deferral = None;
+        let (view, created, coverage) = match Box::pin(self.start_or_join(&order, &request.person)).await? {
+            Ok((Reply::Erasure { id, created }, coverage)) => {
                 *resolved = Some(id);
-                let view = self
-                    .confirm_fence(&id, created && order.cause == Cause::Request, started)
-                    .await?;
-                let later_id = match view.row.target == view.row.tenant && order.cause == Cause::Request {
-                    true => self.rights.id_after_cancellation(&order.request)?,
-                    false => None,
-                };
-                let ticket_of = |id: &ErasureId| opening.as_ref()?.ticket(id);
-                Ok(ErasureResponse {
-                    view,
-                    created,
-                    ticket: ticket_of(&id),
-                    ticket_after_cancellation: later_id.as_ref().and_then(ticket_of),
-                    linked_tickets: linked.iter().filter_map(|it| it.ticket(&id)).collect(),
-                    recipients,
-                    // The count includes conversations in which only a private note names the person.
-                    coverage: coverage.filter(|_| !request.own_ids),
-                })
+                let is_own = created && order.cause == Cause::Request;
+                (self.confirm_fence(&id, is_own, started).await?, created, coverage)
             }
-            Reply::Rejected(rejection) => Err(erasure_rejection(rejection)),
-            Reply::Done | Reply::Keys(_) => Err(ApiError::internal("unexpected reply to an erasure command")),
-        }
+            Ok((Reply::Rejected(rejection), _)) => return Err(erasure_rejection(rejection)),
+            Ok((Reply::Done | Reply::Keys(_), _)) => {
+                return Err(ApiError::internal("unexpected reply to an erasure command"));
+            }
+            Err(obstacle) => {
+                let is_new = self.context.erasure_row(&order.request.id)?.is_none();
+                let (id, why) = Box::pin(self.defer(&order, obstacle)).await?;
+                *resolved = Some(id);
+                deferral = Some(why);
+                (
+                    self.erasure_view(&id)?.ok_or_else(erasure_not_found)?,
+                    is_new,
+                    None,
+                )
+            }
+        };
+        let later = match view.row.target == view.row.tenant && order.cause == Cause::Request {
+            true => deferral_of(&self.context, view.row.tenant, target)?,
+            false => None,
+        };
+        let ticket_of = |id: &ErasureId| opening.as_ref()?.ticket(id);
+        Ok(ErasureResponse {
+            created,
+            ticket: ticket_of(&view.id),
+            ticket_after_cancellation: later.and_then(|it| ticket_of(&it.request.id)),
+            linked_tickets: linked.iter().filter_map(|it| it.ticket(&view.id)).collect(),
+            view,
+            recipients,
+            // The count includes conversations in which only a private note names the person.
+            coverage: coverage.filter(|_| !request.own_ids),
+            deferral,
+        })
     }
 
     /// Passes the control barrier. For a person, also those that the scan of their conversations needs.
@@ -229,10 +243,8 @@ impl ErasureService {
             None => {
                 let target = self.target(tenant, &request.target, &same_name_keys).await?;
                 // Tickets and cases name a deferred erasure, so it keeps its id.
-                (
-                    deferred_id(&self.context, tenant.key().kid(), target)?.unwrap_or(id),
-                    target,
-                )
+                let deferral = self.rights.settled_deferral(tenant.key().kid(), target).await?;
+                (deferral.map_or(id, |it| it.request.id), target)
             }
         };
         same_name_keys.retain(|kid| *kid != target);
@@ -261,7 +273,7 @@ impl ErasureService {
             time: self.context.groups.clock().start_of_wait(),
         };
         let cause = if two_people { Cause::Tenant } else { Cause::Request };
-        self.rights.with_deferred(Order {
+        Ok(Order {
             spellings,
             includes_others: request.includes_others,
             by: Some((tenant_id, caller)),
@@ -363,8 +375,9 @@ impl ErasureService {
         }
     }
 
-    /// Defers an erasure, unless it is the tenant's, and returns the error for the caller: OK would mean FENCED.
-    async fn defer(&self, order: &Order<'_>, obstacle: Obstacle) -> ApiError {
+    /// Defers an erasure, unless it is the tenant's, and returns its id and the reason. It fails after an outage, which
+    /// the caller should outwait.
+    async fn defer(&self, order: &Order<'_>, obstacle: Obstacle) -> ApiResult<(ErasureId, ApiError)> {
         let (refused, deferred) = match obstacle {
             Obstacle::Hold => {
                 let message = "a legal hold keeps this data; the erasure is recorded and starts when the last hold is released";
@@ -389,21 +402,23 @@ impl ErasureService {
                 (outage(), ApiError::unavailable("NO_QUORUM", message))
             }
             Obstacle::Restriction(_) | Obstacle::OpenRight => {
-                return ApiError::internal("a request waits for a right");
+                return Err(ApiError::internal("a request waits for a right"));
             }
         };
-        if order.cause == Cause::Tenant {
-            return refused;
+        let is_outage = obstacle == Obstacle::Outage;
+        if order.cause == Cause::Tenant || (is_outage && !self.rights.can_defer()?) {
+            return Err(refused);
         }
         let deferred = ApiError {
             outcome: Outcome::Partial,
             ..deferred
         };
-        self.rights
-            .defer_erasure(order, obstacle)
-            .await
-            .err()
-            .unwrap_or(deferred)
+        let id = self.rights.defer_erasure(order, obstacle).await?;
+        if is_outage {
+            Err(deferred)
+        } else {
+            Ok((id, deferred))
+        }
     }
 
     /// Gives an erasure's target its stored spelling. Returns the keys of that name, and those in use under any spelling.

@@ -107,7 +107,11 @@ impl Notifier {
             .context
             .records()
             .get::<Deliveries>(&deliveries_name(tenant, &id))?;
-        if self.context.erasure_row(&id)?.is_some() {
+        if self
+            .context
+            .erasure_row(&id)?
+            .is_some_and(|row| row.state != ErasureState::Deferred)
+        {
             return Ok(());
         }
         let now = self.context.groups.clock().date_or_own();
@@ -251,8 +255,10 @@ impl Notifier {
                     Readiness::Due(time)
                 }
                 Some(ErasureState::Cancelling { .. } | ErasureState::Cancelled { .. }) => Readiness::Void,
-                None if is_old => Readiness::Void,
-                Some(ErasureState::Requested | ErasureState::Fenced) | None => Readiness::Early,
+                Some(ErasureState::Deferred) | None if is_old => Readiness::Void,
+                Some(ErasureState::Requested | ErasureState::Deferred | ErasureState::Fenced) | None => {
+                    Readiness::Early
+                }
             },
         )
     }

@@ -45,7 +45,7 @@ impl RequestService {
             .erasure
             .erase_and_tell_id(tenant, caller, request, resolved)
             .await?;
-        if !response.created {
+        if !response.created && response.deferral.is_none() {
             // An earlier release may have started it without a step.
             let step = CaseStep {
                 kind: CaseStepKind::ErasureRequested.into(),

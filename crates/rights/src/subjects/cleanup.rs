@@ -15,7 +15,7 @@ use eunoe_types::Kid;
 use super::RightsService;
 use super::ended_purposes::Target;
 use super::family::Family;
-use crate::stored::{job_name, stored_kid};
+use crate::stored::{deferral_of, job_name, stored_kid};
 
 /// How long a call waits for its cleanup. The control group's leader completes the rest.
 const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -66,7 +66,12 @@ impl RightsService {
             return Ok(());
         }
         let name = job_name(tenant, kid);
-        let Some(job) = Box::pin(self.job_after_reinstatement(tenant, kid)).await? else {
+        if self.can_defer()? {
+            self.settled_deferral(tenant, kid).await?;
+        }
+        // A job that still carries an erasure waits for the end of the upgrade.
+        let job = Box::pin(self.job_after_reinstatement(tenant, kid)).await?;
+        let Some(job) = job.filter(|it| it.value.erasure.is_empty()) else {
             return Ok(());
         };
         let now = self.context.groups.clock().date_or_own();
@@ -78,32 +83,35 @@ impl RightsService {
             return Ok(());
         }
         self.context.barrier_of_all().await?;
-        let target = Target {
-            tenant,
-            kid,
-            job: &job.value,
-        };
         let state = self.key_state(kid)?;
-        let is_done = match state {
+        let mut has_started = false;
+        match state {
             Some(KeyState::Active) => {
                 pins::extend(&self.context.groups, tenant, pins::Scope::Keys(&[kid])).await?;
-                let is_deferred = !job.value.erasure.is_empty();
+                if let Some(deferral) = deferral_of(&self.context, tenant, kid)? {
+                    has_started = Box::pin(self.start_deferred(&deferral)).await?;
+                    self.context.keys.barrier().await?;
+                }
                 // The erasure includes everything else that the job would remove.
-                let has_started = is_deferred && Box::pin(self.start_deferred(&job.value)).await?;
                 if !has_started {
+                    let target = Target {
+                        tenant,
+                        kid,
+                        urgent: job.value.urgent,
+                        is_ahead_of_erasure: job.value.remove_unheld && self.awaits_erasure(tenant, kid)?,
+                    };
                     Box::pin(self.clean_person(target, cleanup, kept)).await?;
                 }
-                has_started || (!is_deferred && kept.is_empty())
             }
             // The erasure may still be cancelled.
             Some(KeyState::Fenced { .. }) => return Ok(()),
-            Some(KeyState::Erased { .. }) | None => true,
-        };
-        cleanup.pending |= !is_done;
+            Some(KeyState::Erased { .. }) | None => {}
+        }
+        let is_done = kept.is_empty() && deferral_of(&self.context, tenant, kid)?.is_none();
+        cleanup.pending |= !is_done && !has_started;
         let expected = Expected::Version(job.version);
         let mut rest = job.value.clone();
-        let is_first_pass =
-            state == Some(KeyState::Active) && rest.erasure.is_empty() && rest.cleaned_ms == 0;
+        let is_first_pass = state == Some(KeyState::Active) && !has_started && rest.cleaned_ms == 0;
         let write = match (is_done, std::mem::take(&mut rest.remove_unheld)) {
             (true, _) if is_first_pass => {
                 rest.cleaned_ms = self.context.groups.clock().date_or_own().0;
@@ -119,6 +127,12 @@ impl RightsService {
             Err(error) if error.reason == conflict().reason => Ok(()),
             written => written,
         }
+    }
+
+    /// Returns whether a deferred erasure still restricts a person. It may have been cancelled since their job was stored.
+    fn awaits_erasure(&self, tenant: Kid, kid: Kid) -> ApiResult<bool> {
+        let family = self.family(tenant, &[kid])?;
+        Ok(self.restricted_by_deferral(&family, None)?.contains(&kid))
     }
 
     pub(super) fn key_state(&self, kid: Kid) -> ApiResult<Option<KeyState>> {

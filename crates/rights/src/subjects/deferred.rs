@@ -1,145 +1,166 @@
-//! Erasures that lack a clearance. Each is stored in the job of its target until it starts or is cancelled.
+//! Defers the erasures that lack a clearance, restricts their people meanwhile, and starts or cancels them. The job of
+//! a deferred erasure's target keeps trying to start it.
 
-use eunoe_boxed::boxed;
 use eunoe_chat::call::random_id;
-use eunoe_chat::page_token::{decode_token, encode_token};
-use eunoe_chat::records::{conflict, retry_conflicts};
+use eunoe_chat::records::{self, retry_conflicts, unchanged};
 use eunoe_chat::storage::held::is_held;
 use eunoe_chat::storage::reach::Waiting;
 use eunoe_chat::storage::scan::Participations;
-use eunoe_chat::wire::timestamp;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::control::{self, Command, Rejection, Reply, RequestErasure};
+use eunoe_core::control::{
+    self, Deferral, DeferralStep, KeyState, RequestErasure, RightsAction, WriteRecords,
+};
 use eunoe_core::data::HeadOf;
-use eunoe_core::record::{Collection, RecordName};
+use eunoe_core::record::RecordWrite;
 use eunoe_proto::record::Job;
-use eunoe_proto::rights::{DeferredErasure, ListDeferredErasuresRequest, ListDeferredErasuresResponse};
-use eunoe_types::{ConversationId, ErasureId, Fault, Kid, TenantId, TimeMs};
+use eunoe_types::{ConversationId, ErasureId, Kid, TenantId, TimeMs};
 
 use super::RightsService;
 use super::erasing::Order;
 use super::family::Family;
-use super::tickets::openings_of;
 use crate::cascade::{covered, survey};
 use crate::clearance::{Cause, Obstacle, outage};
-use crate::stored::{deferred_id, deferred_request, job_name, pending_job, reference_of};
-
-/// Number of jobs per page. With 1,000 holds and 65 tickets for each erasure, a page stays below 4 MiB.
-const PAGE: usize = 50;
-
-/// A page of deferred erasures, and the job after which the next one starts.
-pub(crate) type Page = (Vec<(Job, RequestErasure)>, Option<RecordName>);
-
-/// Combines an order with the erasure that a job already has, by the rule for fenced ones: it is no later than either
-/// asked for, and a second requester makes it final. A person becomes the requester of their own, so that they see it.
-pub(super) fn merge<'a>(job: &Job, order: &Order<'a>) -> Result<Order<'a>, Fault> {
-    let mut merged = order.clone();
-    let new = &order.request;
-    if let Some(old) = deferred_request(job)? {
-        merged.is_joined |= job.is_joined || old.requester != new.requester;
-        let is_same_id = old.id == new.id;
-        merged.request = RequestErasure {
-            hold_s: old.hold_s.min(new.hold_s),
-            urgent: old.urgent || new.urgent,
-            same_name_keys: new.same_name_keys.clone(),
-            requester: if is_same_id && order.is_by_person() {
-                new.requester
-            } else {
-                old.requester
-            },
-            nonce: old.nonce.or(new.nonce.filter(|_| is_same_id)),
-            ..old
-        };
-    }
-    Ok(merged)
-}
+use crate::stored::{deferral_in, deferral_of, fence_of, job_name};
 
 /// The error for a cancellation that would drop another caller's request.
-pub(super) fn asked_again() -> ApiError {
+fn asked_again() -> ApiError {
     ApiError::precondition("ASKED_AGAIN", "a second caller has requested this erasure too")
 }
 
 impl RightsService {
-    /// Combines an order with its target's deferred erasure, so that both start as one.
-    pub(crate) fn with_deferred<'a>(&self, order: Order<'a>) -> ApiResult<Order<'a>> {
-        let RequestErasure {
-            id,
-            tenant,
-            target,
-            time,
-            ..
-        } = order.request;
-        if deferred_id(&self.context, tenant, target)? != Some(id) {
-            return Ok(order);
-        }
-        let mut merged = merge(&pending_job(&self.context, tenant, target)?, &order)?;
-        merged.request.time = time;
-        Ok(merged)
+    /// Returns the people whom an erasure would fence. Empty for that of a conversation.
+    pub(super) fn people_of(&self, request: &RequestErasure) -> ApiResult<Vec<Kid>> {
+        Ok(covered(&self.context.groups, request)?.without_waiting(Waiting::BeingErased))
     }
 
-    /// Stores an erasure as a job, and restricts the person meanwhile.
-    pub(crate) async fn defer_erasure(&self, order: &Order<'_>, obstacle: Obstacle) -> ApiResult<()> {
+    /// Returns whether every node can apply a step of a deferral.
+    pub(crate) fn can_defer(&self) -> ApiResult<bool> {
+        Ok(self
+            .context
+            .groups
+            .control()
+            .with_view(control::has_deferrals)??)
+    }
+
+    fn require_deferrals(&self) -> ApiResult<()> {
+        let message = "a deferred erasure can be recorded or changed once all nodes run this release";
+        match self.can_defer()? {
+            true => Ok(()),
+            false => Err(ApiError::precondition("UPGRADE_UNDER_WAY", message)),
+        }
+    }
+
+    /// Applies a step with some writes. This node has applied it when this returns.
+    async fn take_step(&self, tenant: Kid, step: DeferralStep, writes: Vec<RecordWrite>) -> ApiResult<()> {
+        self.require_deferrals()?;
+        let batch = WriteRecords {
+            writes,
+            is_binding: true,
+            deferral: Some(Box::new(step)),
+            ..WriteRecords::default()
+        };
+        records::propose(&self.context.groups, tenant, RightsAction::Write(batch)).await?;
+        self.context.keys.barrier().await.map(drop)
+    }
+
+    /// Returns a key's deferred erasure, after it has made a row of one that came in the key's job.
+    pub(crate) async fn settled_deferral(&self, tenant: Kid, kid: Kid) -> ApiResult<Option<Deferral>> {
+        retry_conflicts(|| self.try_make_row(tenant, kid)).await?;
+        deferral_of(&self.context, tenant, kid)
+    }
+
+    async fn try_make_row(&self, tenant: Kid, kid: Kid) -> ApiResult<()> {
+        let records = self.context.records();
+        let name = job_name(tenant, kid);
+        if records
+            .get::<Job>(&name)?
+            .is_none_or(|it| it.value.erasure.is_empty())
+        {
+            return Ok(());
+        }
+        self.context.keys.barrier().await?;
+        let mut carried = Job::default();
+        let write = self.job_write(tenant, kid, |job| {
+            let rest = Job {
+                urgent: job.urgent,
+                remove_unheld: job.remove_unheld,
+                reinstatement: job.reinstatement.take(),
+                ..Job::default()
+            };
+            carried = std::mem::replace(job, rest);
+        })?;
+        let is_erased = matches!(self.key_state(kid)?, Some(KeyState::Erased { .. }) | None);
+        let Some(mut deferral) = deferral_in(&self.context, &carried)?.filter(|_| !is_erased) else {
+            records.write_control(tenant, vec![write]).await?;
+            return self.context.keys.barrier().await.map(drop);
+        };
+        if self.context.erasure_row(&deferral.request.id)?.is_some() {
+            // Another erasure took the id meanwhile. The commitment to the nonce is bound to that id.
+            deferral.request.id = ErasureId(random_id()?);
+            deferral.request.nonce = None;
+        }
+        self.take_step(tenant, DeferralStep::Defer(deferral), vec![write])
+            .await
+    }
+
+    /// Records an erasure, restricts the person meanwhile, and returns the erasure's id.
+    pub(crate) async fn defer_erasure(&self, order: &Order<'_>, obstacle: Obstacle) -> ApiResult<ErasureId> {
+        self.require_deferrals()?;
         // An outage is short, and the removal would have to wait for it too.
         let removes = obstacle != Obstacle::Outage;
         // The brake's hold keeps the data that no legal hold covers from being removed at once.
-        let RequestErasure { tenant, time, .. } = order.request;
+        let RequestErasure {
+            tenant, target, time, ..
+        } = order.request;
         let control = self.context.groups.control();
         let brake = control.with_view(|view| control::engaged_brake(view, &tenant, 1, time))??;
         let mut order = order.clone();
         order.request.hold_s = order.request.hold_s.max(brake.map_or(0, |brake| brake.hold_s));
         let family = retry_conflicts(|| self.try_defer(&order, removes)).await?;
+        let id = deferral_of(&self.context, tenant, target)?.map_or(order.request.id, |it| it.request.id);
         if let Some(family) = family.filter(|_| removes) {
             self.clean_now(&family).await?;
         }
-        Ok(())
+        Ok(id)
     }
 
     async fn try_defer(&self, order: &Order<'_>, removes: bool) -> ApiResult<Option<Family>> {
-        let tenant = order.request.tenant;
-        let target = order.request.target;
-        let is_own = order.is_by_person();
+        let RequestErasure { tenant, target, .. } = order.request;
         self.context.keys.barrier().await?;
-        let people = covered(&self.context.groups, &order.request)?.without_waiting(Waiting::BeingErased);
-        let earlier = pending_job(&self.context, tenant, target)?;
-        let order = merge(&earlier, order)?;
-        self.note_erasure(&order, &people).await?;
-        if pending_job(&self.context, tenant, target)? != earlier {
-            return Err(conflict());
-        }
-        let request = &order.request;
-        let erasure = Command::RequestErasure(request.clone()).encode();
-        let mut now = self.context.groups.clock().date_or_own();
-        if people.is_empty() && removes {
-            now = now.max(self.last_message_time(target).await?);
-        }
-        let job = |kid| {
-            self.job_write(tenant, kid, |job| {
-                // Nothing is removed ahead of an erasure that must stay cancellable for a while.
-                job.remove_unheld = removes && request.hold_s == 0 && !people.is_empty();
-                if kid == target {
-                    job.erasure = erasure.clone().into();
-                    job.requested_by_person |= is_own;
-                    job.is_joined = order.is_joined;
-                    job.covers_newer_key = false;
-                    // A conversation's erasure restricts nothing.
-                    job.lifted_ms = if people.is_empty() { now.0 } else { 0 };
-                }
-            })
-        };
+        let mut deferral = Deferral::new(order.request.clone());
+        let people = self.people_of(&order.request)?;
         if people.is_empty() {
-            self.context
-                .records()
-                .write_binding(tenant, vec![job(target)?])
+            // A conversation's erasure restricts nothing.
+            let mut now = self.context.groups.clock().date_or_own();
+            if removes {
+                now = now.max(self.last_message_time(target).await?);
+            }
+            deferral.lifted = Some(now);
+            let job = self.job_write(tenant, target, |_| ())?;
+            self.take_step(tenant, DeferralStep::Defer(deferral), vec![job])
                 .await?;
-            self.context.keys.barrier().await?;
             return Ok(None);
         }
+        let mut order = order.clone();
+        if let Some(first) = deferral_of(&self.context, tenant, target)? {
+            order.request.id = first.request.id;
+            order.request.hold_s = order.request.hold_s.min(first.request.hold_s);
+        }
+        self.note_erasure(&order, &people).await?;
+        // Nothing is removed ahead of an erasure that must stay cancellable for a while.
+        let remove_unheld = removes && order.request.hold_s == 0;
         let mut family = self.family(tenant, &people)?;
         family.members.retain(|it| people.contains(&it.kid));
         for member in &mut family.members {
             member.status.erasure_deferred = true;
-            family.batch.writes.push(job(member.kid)?);
+            let job = self.job_write(tenant, member.kid, |job| job.remove_unheld = remove_unheld)?;
+            family.batch.writes.push(job);
         }
+        if !people.contains(&target) {
+            // It was fenced meanwhile, by an erasure that may be cancelled.
+            family.batch.writes.push(self.job_write(tenant, target, |_| ())?);
+        }
+        family.batch.deferral = Some(Box::new(DeferralStep::Defer(deferral)));
         self.commit(&family, false).await?;
         Ok(Some(family))
     }
@@ -148,265 +169,128 @@ impl RightsService {
     /// and if that is ahead, the message must not count as newer than a request that follows it.
     async fn last_message_time(&self, conversation: Kid) -> ApiResult<TimeMs> {
         let id = ConversationId(conversation.0);
-        match self
-            .context
-            .groups
-            .of(&id)
-            .ask(HeadOf(id))
-            .await
-            .map_err(ApiError::from)
-        {
+        let head = self.context.groups.of(&id).ask(HeadOf(id)).await;
+        match head.map_err(ApiError::from) {
             Ok(head) => Ok(head.map_or(TimeMs(0), |head| head.last_time)),
             Err(error) if error.fault.is_some() => Err(error),
             Err(_) => Ok(TimeMs(0)),
         }
     }
 
-    /// Starts a job's erasure, and returns whether neither a hold nor the need for a decision prevents it.
-    pub(super) async fn start_deferred(&self, job: &Job) -> ApiResult<bool> {
-        let Some(mut request) = deferred_request(job)? else {
-            return Ok(true);
+    /// Returns the erasure of a request's tenant, if that covers its target. Its requesters can cancel it, so the request
+    /// is deferred too, and starts after a cancellation.
+    pub(crate) async fn join_tenant_erasure(&self, order: &Order<'_>) -> ApiResult<Option<ErasureId>> {
+        let (Some(id), Some((tenant, _))) = (self.covering_tenant_erasure(order)?, order.by) else {
+            return Ok(None);
         };
-        if self.needs_decision(job, &request).await? {
+        match retry_conflicts(|| self.try_defer_under_fence(tenant, &order.request)).await {
+            // The tenant's erasure has become final.
+            Err(error) if error.reason == ApiError::erased().reason => Ok(Some(id)),
+            // It may have been cancelled meanwhile.
+            stored => stored.and_then(|()| self.covering_tenant_erasure(order)),
+        }
+    }
+
+    fn covering_tenant_erasure(&self, order: &Order<'_>) -> ApiResult<Option<ErasureId>> {
+        let request = &order.request;
+        let fence = fence_of(&self.context, request.tenant)?;
+        let Some((id, _)) = fence.filter(|(_, row)| row.state.cancelled().is_none()) else {
+            return Ok(None);
+        };
+        let is_covered = match self.key_state(request.target)? {
+            // The fence has yet to reach it.
+            Some(KeyState::Active) => true,
+            Some(KeyState::Fenced { erasure, .. }) => erasure == id,
+            Some(KeyState::Erased { .. }) | None => false,
+        };
+        Ok((is_covered && order.cause == Cause::Request).then_some(id))
+    }
+
+    async fn try_defer_under_fence(&self, tenant_id: &TenantId, request: &RequestErasure) -> ApiResult<()> {
+        let records = self.context.records();
+        self.context.keys.barrier().await?;
+        let tenant = self.context.known_tenant(tenant_id).await?.key().newest();
+        if tenant.kid != request.tenant {
+            // The name was reused, after which no cancellation is possible.
+            return Ok(());
+        }
+        let stored = records.job_despite_fence(tenant.kid, request.target)?;
+        let expected = unchanged(stored.as_ref());
+        let job = Job {
+            cleaned_ms: 0,
+            ..stored.map(|it| it.value).unwrap_or_default()
+        };
+        let write = records.put_job_despite_fence(tenant, request.target, expected, &job)?;
+        let mut deferral = Deferral::new(request.clone());
+        // No status can change under the fence, so a lifted restriction stays lifted.
+        deferral.lifted = deferral_of(&self.context, tenant.kid, request.target)?.and_then(|it| it.lifted);
+        self.take_step(tenant.kid, DeferralStep::Defer(deferral), vec![write])
+            .await
+    }
+
+    /// Starts a deferred erasure, and returns whether neither a hold nor the need for a decision prevents it.
+    pub(super) async fn start_deferred(&self, deferral: &Deferral) -> ApiResult<bool> {
+        if self.needs_decision(deferral).await? {
             return Ok(false);
         }
-        request.time = self.context.groups.clock().start_of_wait();
-        let mut order = Order {
-            is_joined: job.is_joined,
-            ..Order::new(Cause::Request, request)
+        let request = RequestErasure {
+            time: self.context.groups.clock().start_of_wait(),
+            ..deferral.request.clone()
         };
-        let mut started = Box::pin(self.start_erasure(&order)).await?;
-        if matches!(started, Ok((Reply::Rejected(Rejection::RequestIdReused), _))) {
-            // Another erasure took the id meanwhile. The commitment to the nonce is bound to that id.
-            order.request.id = ErasureId(random_id()?);
-            order.request.nonce = None;
-            started = Box::pin(self.start_erasure(&order)).await?;
-        }
-        if let Ok((Reply::Erasure { id, created: true }, _)) = started {
-            // A cancellation may have overtaken the proposal.
-            self.context.keys.barrier().await?;
-            let fenced_at = self.context.erasure_row(&id)?.map_or(0, |row| row.fenced.1);
-            if self
-                .undeferred_at(&order.request)?
-                .is_some_and(|index| index < fenced_at)
-            {
-                self.take_back(id).await?;
-            }
-        }
-        match started {
+        match Box::pin(self.start_erasure(&Order::new(Cause::Request, request))).await? {
             Err(Obstacle::Outage) => Err(outage()),
             started => Ok(started.is_ok()),
         }
     }
 
-    /// Returns the log index of the target's job, if that no longer has an erasure.
-    pub(super) fn undeferred_at(&self, request: &RequestErasure) -> ApiResult<Option<u64>> {
-        let job = self
-            .context
-            .records()
-            .get::<Job>(&job_name(request.tenant, request.target))?;
-        Ok(job
-            .filter(|it| it.value.erasure.is_empty())
-            .map(|it| it.written.index))
-    }
-
     /// Returns whether an erasure would destroy more than its requester meant, so that only a DPO can start it.
-    async fn needs_decision(&self, job: &Job, request: &RequestErasure) -> ApiResult<bool> {
+    pub(super) async fn needs_decision(&self, deferral: &Deferral) -> ApiResult<bool> {
         let groups = &self.context.groups;
-        let people = covered(&self.context.groups, request)?.without_waiting(Waiting::BeingErased);
+        let request = &deferral.request;
+        if !groups.is_in_use(request.target)? {
+            return Ok(false);
+        }
+        let people = self.people_of(request)?;
         if people.is_empty() {
             let id = ConversationId(request.target.0);
-            let requested_ms = match job.lifted_ms {
-                0 => request.time.0,
-                latest => latest,
-            };
             let head = groups.of(&id).ask(HeadOf(id)).await?;
-            return Ok(head.is_some_and(|head| head.last_time.0 > requested_ms));
+            return Ok(head.is_some_and(|head| head.last_time > deferral.lifted.unwrap_or(request.time)));
         }
-        if job.covers_newer_key || !Box::pin(survey(groups, &people)).await?.of_others.is_empty() {
+        if self.covers_newer_key(deferral)? || !Box::pin(survey(groups, &people)).await?.of_others.is_empty()
+        {
             return Ok(true);
         }
         let mut participations = Participations::of(groups, &people);
-        while job.lifted_ms > 0
+        while let Some(lifted) = deferral.lifted
             && let Some(part) = participations.next().await?
         {
             // An import can date a conversation back, but all older ones of their own were erased on deferral.
             let is_own = part.is_served && request.hold_s == 0;
             let head = groups.of(&part.id).ask(HeadOf(part.id)).await?;
-            if is_own || head.is_some_and(|head| head.last_time.0 >= job.lifted_ms) {
+            if is_own || head.is_some_and(|head| head.last_time >= lifted) {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    /// Returns the number of a tenant's deferred erasures that only a DPO's decision keeps from starting.
-    pub(crate) async fn undecided_erasures(&self, tenant: Kid) -> ApiResult<u64> {
-        let mut count = 0;
-        let mut after = None;
-        loop {
-            let (page, last) = self.deferred_page(tenant, after.as_ref())?;
-            for (job, request) in page {
-                count += u64::from(
-                    self.holds_against(&request)?.is_empty() && self.needs_decision(&job, &request).await?,
-                );
-            }
-            after = last;
-            if after.is_none() {
-                return Ok(count);
+    /// Returns whether the person came back while the erasure that a deferred one replaces had fenced them.
+    pub(crate) fn covers_newer_key(&self, deferral: &Deferral) -> ApiResult<bool> {
+        for kid in self.people_of(&deferral.request)? {
+            let both = self.context.groups.key_state(&kid)?.zip(deferral.fence_leaf);
+            if both.is_some_and(|(key, fence_leaf)| key.created_leaf > fence_leaf) {
+                return Ok(true);
             }
         }
+        Ok(false)
     }
 
-    /// Ends the restriction that deferred erasures place on a person, unless a held conversation is their own.
-    /// Otherwise a hold on another person would keep them from ever chatting again.
-    pub(super) async fn lift_deferral(&self, family: &mut Family) -> ApiResult<()> {
-        let tenant = family.tenant;
-        let mut still_restricted = Vec::new();
-        for (_, request) in self
-            .deferred_of(family)?
-            .into_iter()
-            .filter(|(job, _)| job.lifted_ms == 0)
-        {
-            let people = covered(&self.context.groups, &request)?.without_waiting(Waiting::BeingErased);
-            if !self.may_lift(tenant, &people).await? {
-                still_restricted.extend(people);
-                continue;
-            }
-            let now = self.context.groups.clock().date_or_own().0;
-            family
-                .batch
-                .writes
-                .push(self.job_write(tenant, request.target, |job| job.lifted_ms = now)?);
-        }
-        // The mark also outlasts its job if the erasure started and was then cancelled.
-        for member in &mut family.members {
-            member.status.erasure_deferred &= still_restricted.contains(&member.kid);
-        }
-        Ok(())
-    }
-
-    async fn may_lift(&self, tenant: Kid, people: &[Kid]) -> ApiResult<bool> {
-        let groups = &self.context.groups;
-        let records = self.context.records();
-        for kid in people {
-            // A removal that is still to run would take the person's new conversations too.
-            let is_removing = records
-                .get::<Job>(&job_name(tenant, *kid))?
-                .is_some_and(|it| it.value.remove_unheld);
-            if is_removing
-                || !groups
-                    .control()
-                    .with_view(|view| control::holds_of_person(view, kid))??
-                    .is_empty()
-            {
-                return Ok(false);
-            }
-        }
-        self.context.barrier_of_all().await?;
-        let mut participations = Participations::of(groups, people);
-        while let Some(part) = participations.next().await? {
-            if part.is_owner && is_held(groups, tenant, &part.id).await? {
-                return Ok(false);
-            }
-        }
-        Ok(true)
-    }
-
-    /// Returns whether a key has a deferred erasure whose restriction was lifted.
-    pub(super) fn has_lifted_erasure(&self, tenant: Kid, kid: Kid) -> ApiResult<bool> {
-        let job = self.context.records().get::<Job>(&job_name(tenant, kid))?;
-        Ok(job.is_some_and(|job| job.value.lifted_ms > 0))
-    }
-
-    /// Returns a page of a tenant's deferred erasures.
-    #[boxed]
-    pub async fn list_deferred_erasures(
-        &self,
-        tenant: &TenantId,
-        request: ListDeferredErasuresRequest,
-    ) -> ApiResult<ListDeferredErasuresResponse> {
-        let tenant_id = tenant;
-        let with_tickets = request.with_tickets;
-        let tenant = self.context.start_call(tenant_id).await?;
-        let prefix = RecordName::new(Collection::Job, tenant, []);
-        let after = decode_token(&prefix, size_of::<Kid>(), &request.page_token)?;
-        let (page, last) = self.deferred_page(tenant, after.as_ref())?;
-        let mut erasures = Vec::new();
-        for (job, request) in page {
-            let people = covered(&self.context.groups, &request)?.without_waiting(Waiting::BeingErased);
-            let is_person = !people.is_empty();
-            let named = if with_tickets { &people[..] } else { &[] };
-            let openings = openings_of(self, tenant_id, named).await?;
-            erasures.push(DeferredErasure {
-                id: request.id.to_string(),
-                subject: match is_person {
-                    true => reference_of(&self.context, &self.ledger, request.target).await?,
-                    false => String::new(),
-                },
-                conversation_id: if is_person {
-                    String::new()
-                } else {
-                    hex::encode(request.target.0)
-                },
-                request_time: Some(timestamp(request.time)),
-                hold_ids: self.holds_against(&request)?,
-                awaits_confirmation: self.gate.awaits_confirmation(tenant)?,
-                needs_decision: self.needs_decision(&job, &request).await?,
-                tickets: openings
-                    .iter()
-                    .filter_map(|it| Some(it.ticket(&request.id)?.to_string()))
-                    .collect(),
-            });
-        }
-        Ok(ListDeferredErasuresResponse {
-            erasures,
-            next_page_token: encode_token(last.as_ref()),
-        })
-    }
-
-    /// Reads a page of jobs, and returns the erasures whose targets are still in use.
-    pub(crate) fn deferred_page(&self, tenant: Kid, after: Option<&RecordName>) -> ApiResult<Page> {
-        let prefix = RecordName::new(Collection::Job, tenant, []);
-        let (jobs, last) = self.context.records().page::<Job>(&prefix, after, PAGE)?;
-        let last = last.filter(|_| jobs.len() == PAGE);
-        let mut page = Vec::new();
-        for job in jobs {
-            if let Some(request) = deferred_request(&job.value)?
-                && self.context.groups.is_in_use(request.target)?
-            {
-                page.push((job.value, request));
-            }
-        }
-        Ok((page, last))
-    }
-
-    /// Returns the ids of the holds that pin one of an erasure's keys.
-    fn holds_against(&self, request: &RequestErasure) -> Result<Vec<String>, Fault> {
-        self.context.groups.control().with_view(|view| {
-            let mut ids = Vec::new();
-            for (_, id, _) in control::holds(view, Some(&request.tenant))?
-                .iter()
-                .filter(|(_, _, row)| !row.is_released)
-            {
-                for kid in request.same_name_keys.iter().chain([&request.target]) {
-                    if control::is_pinned_by(view, kid, id)? {
-                        ids.push(id.to_string());
-                        break;
-                    }
-                }
-            }
-            Ok(ids)
-        })?
-    }
-
-    /// Returns the deferred erasures of a person's keys.
-    fn deferred_of(&self, family: &Family) -> ApiResult<Vec<(Job, RequestErasure)>> {
+    /// Returns the deferred erasures that restrict a person's keys.
+    fn restricting(&self, family: &Family) -> ApiResult<Vec<RequestErasure>> {
         let mut found = Vec::new();
         for kid in family.kids() {
-            let job = self.context.records().get::<Job>(&job_name(family.tenant, kid))?;
-            let job = job.map(|job| job.value).unwrap_or_default();
-            found.extend(deferred_request(&job)?.map(|request| (job, request)));
+            let deferral = deferral_of(&self.context, family.tenant, kid)?;
+            found.extend(deferral.filter(|it| it.lifted.is_none()).map(|it| it.request));
         }
         Ok(found)
     }
@@ -418,79 +302,94 @@ impl RightsService {
         except: Option<&ErasureId>,
     ) -> ApiResult<Vec<Kid>> {
         let mut kids = Vec::new();
-        for (job, request) in self.deferred_of(family)? {
-            if job.lifted_ms == 0 && except != Some(&request.id) {
-                kids.extend(covered(&self.context.groups, &request)?.without_waiting(Waiting::BeingErased));
-            }
+        for request in self
+            .restricting(family)?
+            .iter()
+            .filter(|it| except != Some(&it.id))
+        {
+            kids.extend(self.people_of(request)?);
         }
         Ok(kids)
     }
 
-    /// Cancels a deferred erasure and ends its restriction. Returns its request, if there is one with this id.
-    pub(crate) async fn cancel_deferred(
-        &self,
-        tenant: &TenantId,
-        id: &ErasureId,
-    ) -> ApiResult<Option<RequestErasure>> {
-        retry_conflicts(|| self.try_cancel_deferred(tenant, id)).await
+    /// Ends the restriction that deferred erasures place on a person, unless a hold is about them. Otherwise a hold on
+    /// another person would keep them from ever chatting again.
+    pub(super) async fn lift_deferral(&self, family: &mut Family) -> ApiResult<()> {
+        let tenant = family.tenant;
+        let mut still_restricted = Vec::new();
+        let mut targets = Vec::new();
+        for request in self.restricting(family)? {
+            let people = self.people_of(&request)?;
+            if !self.may_lift(tenant, &people).await? {
+                still_restricted.extend(people);
+                continue;
+            }
+            self.settled_deferral(tenant, request.target).await?;
+            // A concurrent request writes the job too, and must restrict the person again.
+            family
+                .batch
+                .writes
+                .push(self.job_write(tenant, request.target, |_| ())?);
+            targets.push(request.target);
+        }
+        family.batch.deferral = (!targets.is_empty()).then(|| Box::new(DeferralStep::Lift { targets }));
+        // The mark also outlasts its deferral if the erasure started and was then cancelled.
+        for member in &mut family.members {
+            member.status.erasure_deferred &= still_restricted.contains(&member.kid);
+        }
+        Ok(())
     }
 
-    async fn try_cancel_deferred(
-        &self,
-        tenant: &TenantId,
-        id: &ErasureId,
-    ) -> ApiResult<Option<RequestErasure>> {
-        self.context.keys.barrier().await?;
-        let tenant = self.context.known_tenant(tenant).await?.key().kid();
-        let mut after = None;
-        let request = loop {
-            let (page, last) = self.deferred_page(tenant, after.as_ref())?;
-            match (page.into_iter().find(|(_, request)| request.id == *id), last) {
-                (Some((job, request)), _)
-                    if job.is_joined && !Box::pin(self.needs_decision(&job, &request)).await? =>
-                {
-                    return Err(asked_again());
-                }
-                (Some((_, request)), _) => break request,
-                (None, None) => return Ok(None),
-                (None, last) => after = last,
+    async fn may_lift(&self, tenant: Kid, people: &[Kid]) -> ApiResult<bool> {
+        let groups = &self.context.groups;
+        let records = self.context.records();
+        for kid in people {
+            // A removal that is still to run would take the person's new conversations too.
+            let job = records.get::<Job>(&job_name(tenant, *kid))?;
+            let holds = groups
+                .control()
+                .with_view(|view| control::holds_of_person(view, kid))??;
+            if job.is_some_and(|it| it.value.remove_unheld) || !holds.is_empty() {
+                return Ok(false);
             }
-        };
-        let people = covered(&self.context.groups, &request)?.without_waiting(Waiting::BeingErased);
+        }
+        self.context.barrier_of_all().await?;
+        let mut participations = Participations::of(groups, people);
+        while let Some(part) = participations.next().await? {
+            if part.is_served && is_held(groups, tenant, &part.id).await? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Cancels a deferred erasure, and ends its restriction. Only a DPO `may_decide` against a second caller's request.
+    pub(crate) async fn cancel_deferred(&self, deferral: &Deferral, may_decide: bool) -> ApiResult<()> {
+        let RequestErasure {
+            id, tenant, target, ..
+        } = deferral.request;
+        let despite_join = deferral.is_joined;
+        if despite_join && !(may_decide && Box::pin(self.needs_decision(deferral)).await?) {
+            return Err(asked_again());
+        }
+        let step = DeferralStep::Cancel { id, despite_join };
+        if !self.context.groups.is_in_use(target)? {
+            // If its key comes back, the reconciliation ends the restriction.
+            return self.take_step(tenant, step, Vec::new()).await;
+        }
+        let job = self.job_write(tenant, target, |_| ())?;
+        let people = self.people_of(&deferral.request)?;
         if people.is_empty() {
-            let write = self.job_write(tenant, request.target, |job| {
-                *job = Job {
-                    reinstatement: job.reinstatement.take(),
-                    ..Job::default()
-                }
-            })?;
-            self.context.records().write_binding(tenant, vec![write]).await?;
-            self.context.keys.barrier().await?;
-            return Ok(Some(request));
+            return self.take_step(tenant, step, vec![job]).await;
         }
         let mut family = self.family(tenant, &people)?;
         // A linked visitor may have asked for their own erasure too.
-        let still_deferred = self.restricted_by_deferral(&family, Some(id))?;
+        let still_deferred = self.restricted_by_deferral(&family, Some(&id))?;
         for member in &mut family.members {
-            let stays = still_deferred.contains(&member.kid);
-            member.status.erasure_deferred &= stays;
-            let job = self.job_write(tenant, member.kid, |job| {
-                let remove_unheld = job.remove_unheld && stays;
-                match member.kid == request.target {
-                    true => {
-                        *job = Job {
-                            urgent: job.urgent,
-                            remove_unheld,
-                            reinstatement: job.reinstatement.take(),
-                            ..Job::default()
-                        }
-                    }
-                    false => job.remove_unheld = remove_unheld,
-                }
-            });
-            family.batch.writes.push(job?);
+            member.status.erasure_deferred &= still_deferred.contains(&member.kid);
         }
-        self.commit(&family, false).await?;
-        Ok(Some(request))
+        family.batch.writes.push(job);
+        family.batch.deferral = Some(Box::new(step));
+        self.commit(&family, false).await
     }
 }

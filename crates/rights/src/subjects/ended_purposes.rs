@@ -13,7 +13,7 @@ use eunoe_cluster::groups::Groups;
 use eunoe_core::control::KeyState;
 use eunoe_core::data::{ConversationRow, ParticipantKind, ParticipantsOf, Profile};
 use eunoe_core::record::{Collection, Expected, RecordName};
-use eunoe_proto::record::{ErasureNote, Job, PurposeStatus, Status};
+use eunoe_proto::record::{ErasureNote, PurposeStatus, Status};
 use eunoe_proto::rights::Cleanup;
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{ConversationId, ErasureId, Fault, KeyRefs, Kid};
@@ -26,10 +26,13 @@ use crate::stored::stored_kid;
 
 /// The key whose job runs.
 #[derive(Clone, Copy)]
-pub(super) struct Target<'a> {
+pub(super) struct Target {
     pub(super) tenant: Kid,
     pub(super) kid: Kid,
-    pub(super) job: &'a Job,
+    /// Whether purpose keys are destroyed without waiting for the next scheduled re-key.
+    pub(super) urgent: bool,
+    /// Whether all that no hold covers is removed, ahead of a deferred erasure.
+    pub(super) is_ahead_of_erasure: bool,
 }
 
 /// Returns why a person's data of a purpose ends.
@@ -43,7 +46,7 @@ pub(super) fn cause_of(person: Kid, entry: &PurposeStatus) -> Cause {
 /// One cleanup of one person.
 struct Cleaning<'a> {
     rights: &'a RightsService,
-    target: Target<'a>,
+    target: Target,
     status: &'a Status,
     rules: &'a Rules,
     keeping: Keeping<'a>,
@@ -58,7 +61,7 @@ impl RightsService {
     /// Removes what must go of a person's data, and notes what keeps the rest.
     pub(super) async fn clean_person(
         &self,
-        target: Target<'_>,
+        target: Target,
         report: &mut Cleanup,
         kept: &mut Kept,
     ) -> ApiResult<()> {
@@ -92,7 +95,7 @@ impl RightsService {
     /// Removes fenced purpose keys from a status, and marks their erasures, which cannot be cancelled.
     async fn forget_keys(
         &self,
-        target: Target<'_>,
+        target: Target,
         fenced: &[Kid],
         erasures: &[(ErasureId, Kid)],
     ) -> ApiResult<()> {
@@ -130,7 +133,7 @@ impl RightsService {
 impl Cleaning<'_> {
     /// Fences a key, unless something keeps it.
     async fn erase(&mut self, cause: Cause, kid: Kid) -> ApiResult<Option<ErasureId>> {
-        let erasure = self.clearance.erase(cause, kid, self.target.job.urgent).await?;
+        let erasure = self.clearance.erase(cause, kid, self.target.urgent).await?;
         // Like a hold, an unconfirmed restore ends with an event after which the job is repeated.
         let keeper = |obstacle: Obstacle| obstacle.keeper().unwrap_or(Keeper::Hold);
         Ok(erasure.map_err(|obstacle| self.kept.note(keeper(obstacle))).ok())
@@ -165,7 +168,7 @@ impl Cleaning<'_> {
             owner,
             status: self.status,
             purposes,
-            ahead_of_erasure: self.target.job.remove_unheld.then_some(self.rules),
+            ahead_of_erasure: self.target.is_ahead_of_erasure.then_some(self.rules),
         };
         self.report.deleted_attributes += delete_obsolete(self.keeping, sweep, self.kept).await?;
         Ok(())
@@ -236,7 +239,7 @@ impl Cleaning<'_> {
         row: &ConversationRow,
         causes: &[Option<Cause>],
     ) -> ApiResult<Option<Cause>> {
-        if self.target.job.remove_unheld {
+        if self.target.is_ahead_of_erasure {
             return Ok(Some(Cause::AheadOfErasure));
         }
         let groups = self.keeping.groups;

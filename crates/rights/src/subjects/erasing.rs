@@ -8,7 +8,7 @@ use eunoe_core::control::{
     self, BrakeCommand, CancelErasure, Command, ErasureRow, ErasureState, Rejection, Reply, RequestErasure,
 };
 use eunoe_proto::rights::{CaseStep, CaseStepKind};
-use eunoe_types::{ErasureId, Kid, RequesterMac, Role, TenantId};
+use eunoe_types::{ErasureId, Kid, TenantId};
 
 use super::RightsService;
 use crate::cascade::{Coverage, CurrentShards, covered};
@@ -27,8 +27,6 @@ pub(crate) struct Order<'a> {
     pub(crate) spellings: Vec<Kid>,
     /// Whether it may destroy the conversations of others that need the person's key.
     pub(crate) includes_others: bool,
-    /// Whether two callers requested it before it could start.
-    pub(crate) is_joined: bool,
     /// Who asks now. `None` for the cluster itself.
     pub(crate) by: Option<(&'a TenantId, &'a Caller)>,
     /// Set if the control group and these shards have passed a barrier since the request arrived.
@@ -42,14 +40,9 @@ impl Order<'_> {
             request,
             spellings: Vec::new(),
             includes_others: false,
-            is_joined: false,
             by: None,
             current: None,
         }
-    }
-
-    pub(super) fn is_by_person(&self) -> bool {
-        self.by.is_some_and(|(_, caller)| caller.role == Role::Subject)
     }
 }
 
@@ -84,10 +77,6 @@ impl RightsService {
             Ok(cleared) => cleared,
             Err(obstacle) => return Ok(Err(obstacle)),
         };
-        if order.cause == Cause::Request && order.by.is_none() && self.undeferred_at(request)?.is_some() {
-            // It was cancelled during the checks, before the release that cleared it.
-            return Ok(Err(Obstacle::Hold));
-        }
         // These come before the fence, so that no erasure lacks them.
         self.note_erasure(order, &in_use).await?;
         retry_conflicts(|| self.leave_open_cases(request.tenant, &in_use)).await?;
@@ -141,9 +130,6 @@ impl RightsService {
         waiting: &[Kid],
     ) -> ApiResult<()> {
         self.cascade.fence_all(&id, people).await?;
-        if order.is_joined {
-            self.join_erasure(id, &order.request).await?;
-        }
         if id == order.request.id && !waiting.is_empty() {
             if created {
                 self.note_erasure(order, waiting).await?;
@@ -170,7 +156,7 @@ impl RightsService {
         .await
     }
 
-    /// Makes a fenced erasure final, and no later than a request asks for.
+    /// Makes a fenced erasure final, and no later than a request with another id asks for.
     pub(crate) async fn join_erasure(&self, id: ErasureId, request: &RequestErasure) -> ApiResult<()> {
         self.context.keys.barrier().await?;
         let Some(row) = self
@@ -180,11 +166,8 @@ impl RightsService {
         else {
             return Ok(());
         };
-        // `apply` takes the same requester for a retry.
-        let requester = RequesterMac(row.requester.0.map(|byte| !byte));
         let joining = RequestErasure {
             id,
-            requester,
             ..request.clone()
         };
         let mut clearance = Clearance::of(self.context.records(), row.tenant);
@@ -197,7 +180,7 @@ impl RightsService {
     /// Joins the erasures of a person's visitors and earlier keys that would end after the person's own.
     pub(crate) async fn hasten_parts(&self, id: ErasureId, request: &RequestErasure) -> ApiResult<()> {
         self.context.keys.barrier().await?;
-        let Some(whole) = self.context.erasure_row(&id)? else {
+        let Some(whole) = self.context.erasure_row(&id)?.filter(ErasureRow::has_started) else {
             return Ok(());
         };
         let hold_s = whole.hold_left_s(request.time);

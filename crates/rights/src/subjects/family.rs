@@ -15,7 +15,7 @@ use eunoe_types::{Kid, TenantId, TimeMs};
 
 use super::RightsService;
 use crate::cases::awaited::{open_objections, open_reviews};
-use crate::stored::job_name;
+use crate::stored::{deferral_of, job_name};
 
 /// Number of starts that a status remembers for each purpose.
 const STARTS_MAX: usize = 16;
@@ -433,7 +433,7 @@ impl RightsService {
             restriction: status.restriction,
             erasure_deferred: status.erasure_deferred,
             review_case_id: status.review_case_id.clone(),
-            erasure_pending: self.has_lifted_erasure(tenant, kid)?,
+            erasure_pending: deferral_of(&self.context, tenant, kid)?.is_some_and(|it| it.lifted.is_some()),
             linked: !status.person.is_empty(),
             linked_visitors: u32::try_from(family.members.iter().filter(is_visitor).count())
                 .unwrap_or(u32::MAX),

@@ -4,13 +4,13 @@
 
 use eunoe_chat::gate::permit;
 use eunoe_chat::gate::subject::Subject;
-use eunoe_chat::records::{Opened, retry_conflicts, unchanged};
+use eunoe_chat::records::{self, Opened, retry_conflicts, unchanged};
 use eunoe_chat::storage::journal::Journal;
 use eunoe_chat::storage::reach::{self, Reach, Waiting};
 use eunoe_chat::wire::stored_time;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::StateView;
-use eunoe_core::control::{self, ErasureRow, ErasureState};
+use eunoe_core::control::{self, DeferralStep, ErasureRow, ErasureState, RightsAction, WriteRecords};
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_crypto::KeyKind;
 use eunoe_proto::record::{Job, Reinstatement, Settings, Status};
@@ -19,11 +19,10 @@ use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{ErasureId, Fault, Kid, TenantId, TimeMs};
 use prost_types::Timestamp;
 
-use super::deferred::asked_again;
 use super::family::{Family, Member, strictness};
 use super::restore::stale;
 use super::{RightsService, latest};
-use crate::stored::{deferred_id, deferred_request, fence_of, job_name, reference_of, stored_kid};
+use crate::stored::{deferral_of, fence_of, job_name, reference_of, stored_kid};
 
 /// Gives a visitor what has been decided for their person since the fence with this index.
 fn follow(visitor: &mut Member, person: &Status, fence_leaf: u64, now: Option<Timestamp>) {
@@ -96,16 +95,6 @@ impl RightsService {
         erasure: &ErasureRow,
     ) -> ApiResult<Vec<Kid>> {
         let groups = &self.context.groups;
-        // The erasure of two requesters becomes final one command after its start.
-        let job = self
-            .context
-            .records()
-            .get::<Job>(&job_name(erasure.tenant, erasure.target))?;
-        if let Some(job) = job.filter(|it| it.value.is_joined)
-            && deferred_request(&job.value)?.is_some_and(|it| it.id == *id)
-        {
-            return Err(asked_again());
-        }
         // Nothing of a fenced tenant changes, and a day has no name, status or case.
         let may_miss_changes = [KeyKind::Subject.tag(), KeyKind::Conv.tag()].contains(&erasure.kind)
             && erasure.state == ErasureState::Fenced
@@ -121,14 +110,6 @@ impl RightsService {
             .control()
             .with_view(|view| topmost_people(view, id, erasure))??;
         let change = |job: &mut Job| {
-            // It was deferred, and the job that started it has not been deleted yet.
-            if deferred_request(job).is_ok_and(|request| request.is_some_and(|it| it.id == *id)) {
-                *job = Job {
-                    urgent: job.urgent,
-                    reinstatement: job.reinstatement.take(),
-                    ..Job::default()
-                };
-            }
             let work = reinstatement_of(job, tenant);
             work.fence_leaf = work.fence_leaf.min(fence_leaf.unwrap_or(u64::MAX));
         };
@@ -145,10 +126,22 @@ impl RightsService {
         kid: Kid,
         change: &(dyn Fn(&mut Job) + Sync),
     ) -> ApiResult<()> {
+        self.change_job_with(tenant, kid, change, None).await
+    }
+
+    /// Like [`change_job`](Self::change_job), in one command with a step of the key's deferral.
+    pub(super) async fn change_job_with(
+        &self,
+        tenant: Kid,
+        kid: Kid,
+        change: &(dyn Fn(&mut Job) + Sync),
+        step: Option<&DeferralStep>,
+    ) -> ApiResult<()> {
         let records = self.context.records();
         let groups = &self.context.groups;
         retry_conflicts(|| async {
             self.context.keys.barrier().await?;
+            let is_deferred = step.is_some() || deferral_of(&self.context, tenant, kid)?.is_some();
             let mut withholds = false;
             let is_visitor = reach::owner(groups, kid)? != kid;
             let mut writes = vec![self.job_write(tenant, kid, |job| {
@@ -158,7 +151,7 @@ impl RightsService {
                         || !it.decisions.is_empty()
                         || it.restriction.is_some()
                         || !it.stale_owners.is_empty()
-                        || !job.erasure.is_empty()
+                        || is_deferred
                 });
             })?];
             let name = RecordName::new(Collection::Settings, tenant, []);
@@ -179,7 +172,13 @@ impl RightsService {
                 settings.reinstating_changes += 1;
                 writes.push(records.put(name, &[tenant], expected, &settings)?);
             }
-            records.write_control(tenant, writes).await
+            let batch = WriteRecords {
+                writes,
+                is_binding: step.is_some(),
+                deferral: step.cloned().map(Box::new),
+                ..WriteRecords::default()
+            };
+            records::propose(groups, tenant, RightsAction::Write(batch)).await
         })
         .await
     }
@@ -268,29 +267,10 @@ impl RightsService {
         }
         Box::pin(self.hold_reinstated(tenant_id, tenant, kid)).await?;
         if is_person {
-            self.note_newer_keys(tenant, kid, work).await?;
             self.note_cancellations(tenant, kid).await?;
             Box::pin(self.announce_missed_expiry(tenant_id, tenant, &work.expired)).await?;
         }
         Box::pin(self.reconcile_conversations(tenant_id, tenant, kid)).await
-    }
-
-    /// A hold may have turned the erasure into a deferred one, whose person has returned meanwhile. It must not destroy
-    /// their new conversations without a decision.
-    async fn note_newer_keys(&self, tenant: Kid, kid: Kid, work: &Reinstatement) -> ApiResult<()> {
-        let groups = &self.context.groups;
-        self.context.keys.barrier().await?;
-        let mut has_newer_key = false;
-        for covered in Reach::Owned.of(groups, &[kid])?.all() {
-            has_newer_key |= groups
-                .key_state(&covered)?
-                .is_some_and(|key| key.created_leaf > work.fence_leaf);
-        }
-        if has_newer_key && deferred_id(&self.context, tenant, kid)?.is_some() {
-            self.change_job(tenant, kid, &|job| job.covers_newer_key = true)
-                .await?;
-        }
-        Ok(())
     }
 
     /// Adds the cancellation to the person's cases, if its caller has not.

@@ -54,6 +54,7 @@ impl Erasures {
     ) -> ApiResult<proto::RequestErasureResponse> {
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let case_id = request.case_id.clone();
+        let accepts_deferral = request.accept_deferral;
         let accessor = auth::accessor(&caller);
         let request = erasure_request(&caller, request)?;
         let mut id = None;
@@ -69,6 +70,7 @@ impl Erasures {
                     .await
             }
         };
+        let result = result.and_then(|mut it| it.deferral.take_if(|_| !accepts_deferral).map_or(Ok(it), Err));
         let requested = result.inspect_err(|error| {
             if let Some(id) = id.filter(|_| error.outcome != Outcome::NoEffect) {
                 trace::note_erasure(id);
@@ -76,6 +78,10 @@ impl Erasures {
         })?;
         Ok(proto::RequestErasureResponse {
             erasure: Some(erasure(requested.view)),
+            deferral: requested.deferral.map(|why| proto::Deferral {
+                reason: why.reason.to_owned(),
+                message: why.message.to_string(),
+            }),
             created: requested.created,
             ticket: requested
                 .ticket
@@ -357,12 +363,14 @@ pub(super) fn erasure_request(
 /// Converts an erasure to its protocol message.
 fn erasure(view: ErasureView) -> proto::Erasure {
     let row = view.row;
-    let held = row.hold_s > 0 && row.fenced.1 > 0;
+    let held = row.hold_s > 0 && row.has_started();
     let hold_end = held.then(|| TimeMs(row.fenced.0.0.saturating_add(u64::from(row.hold_s) * 1_000)));
     let (state, epoch, rekeyed, destroyed) = match row.state {
         ErasureState::Cancelling { .. } => (proto::ErasureState::Cancelling, None, None, None),
         ErasureState::Cancelled { .. } => (proto::ErasureState::Cancelled, None, None, None),
-        ErasureState::Requested => (proto::ErasureState::Requested, None, None, None),
+        ErasureState::Requested | ErasureState::Deferred => {
+            (proto::ErasureState::Requested, None, None, None)
+        }
         ErasureState::Fenced => (proto::ErasureState::Fenced, None, None, None),
         ErasureState::Rekeyed { epoch, time } => {
             (proto::ErasureState::Rekeyed, Some(epoch), Some(time), None)
@@ -384,6 +392,7 @@ fn erasure(view: ErasureView) -> proto::Erasure {
             Grade::Full => proto::ErasureGrade::Full,
         },
         ErasureState::Requested
+        | ErasureState::Deferred
         | ErasureState::Fenced
         | ErasureState::Rekeyed { .. }
         | ErasureState::Cancelling { .. }
@@ -396,7 +405,7 @@ fn erasure(view: ErasureView) -> proto::Erasure {
         grade: grade.into(),
         reason: i32::from(row.reason),
         request_time: timestamp(Some(row.requested)),
-        fence_time: timestamp((row.fenced.1 > 0).then_some(row.fenced.0)),
+        fence_time: timestamp(row.has_started().then_some(row.fenced.0)),
         rekey_time: timestamp(rekeyed),
         destroy_time: timestamp(destroyed),
         fence_index: row.fenced.1,
@@ -405,6 +414,7 @@ fn erasure(view: ErasureView) -> proto::Erasure {
         keys: row.keys,
         redacted_messages: view.redacted_messages,
         braked: view.is_braked,
+        deferred: row.state == ErasureState::Deferred,
         keys_left: row.left,
         commitment: bytes::Bytes::copy_from_slice(&row.commit),
         hold_end_time: timestamp(hold_end),

@@ -12,7 +12,7 @@ import { type Items, items } from "../pages.js";
 
 /** The result of {@link Erasures.request}. */
 export interface RequestedErasure {
-  /** At least FENCED, or at least REQUESTED for a tenant. */
+  /** At least FENCED. That of a tenant may be REQUESTED, and with `acceptDeferral` one that is `deferred`. */
   erasure: pb.Erasure;
   /** False if the erasure already existed. */
   created: boolean;

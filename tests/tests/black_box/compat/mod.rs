@@ -4,6 +4,7 @@ mod absent;
 mod commands;
 mod context;
 mod data;
+mod deferred;
 mod floor;
 mod growth;
 mod imported;

@@ -99,11 +99,14 @@ async fn assert_records_can_be_continued(cli: &Cli, expected: &Printed) {
 
     cli.assert_refused("subject erase erik", "LEGAL_HOLD").await;
     let erasures = cli.run("erasure list").await;
-    assert_eq!(column(&erasures, "/reason"), json!(["PURPOSE_ENDED"]));
+    assert_eq!(
+        column(&erasures, "/reason"),
+        json!(["SUBJECT_REQUEST", "PURPOSE_ENDED"])
+    );
     let hold = expected["hold list"][0]["hold"].as_str().unwrap();
     cli.run(&format!("hold release {hold}")).await;
     until_true("the deferred erasure starts", async || {
-        cli.run("erasure list").await[0]["reason"] == "SUBJECT_REQUEST"
+        cli.run("erasure list").await[0]["deferred"].is_null()
     })
     .await;
 }

@@ -19,7 +19,7 @@ async fn until_erasure_starts(tenant: &Tenant<'_>, request: &str) {
             .lines("erasure list")
             .await
             .iter()
-            .any(|it| it["request"] == request)
+            .any(|it| it["request"] == request && it["fenced_at_ms"].is_number())
     })
     .await;
 }
@@ -75,7 +75,7 @@ fn a_dpo_cancels_a_deferred_erasure() {
         let mut requests = Vec::new();
         for name in ["anna", "bert"] {
             tenant
-                .assert_refused(&format!("subject erase {name}"), "LEGAL_HOLD")
+                .assert_refused(&format!("subject erase {name} --role dpo"), "LEGAL_HOLD")
                 .await;
             let listed = tenant.lines("hold deferred").await;
             requests.push(string(
@@ -85,7 +85,7 @@ fn a_dpo_cancels_a_deferred_erasure() {
         }
         let cancel = format!("erasure cancel {}", requests[0]);
         tenant
-            .assert_refused(&format!("{cancel} --role platform"), "NOT_FOUND")
+            .assert_refused(&format!("{cancel} --role platform"), "ROLE")
             .await;
         assert_eq!(tenant.run(&cancel).await["status"], "CANCELLED");
         assert_eq!(tenant.run("subject show anna").await["erasure_deferred"], false);
@@ -94,11 +94,90 @@ fn a_dpo_cancels_a_deferred_erasure() {
             tenant.run(&format!("hold release {id}")).await;
         }
         until_erasure_starts(&tenant, &requests[1]).await;
-        assert_eq!(tenant.lines("erasure list").await.len(), 1);
+        let listed = tenant.lines("erasure list").await;
+        assert_eq!(
+            Vec::from_iter(listed.iter().map(|it| &it["status"])),
+            ["FENCED", "CANCELLED"]
+        );
         tenant.assert_texts("--ref anna", &["help"]).await;
         // One that has started is cancelled like any other, which ends its restriction too.
         tenant.run(&format!("erasure cancel {}", requests[1])).await;
         tenant.assert_texts("--ref bert", &["help"]).await;
+    });
+}
+
+#[test]
+fn a_deferred_erasure_is_shown_and_watched_and_its_ticket_opens_its_receipt() {
+    run(async |cluster| {
+        let shop = Tenant::with_policy(cluster, "alike").await;
+        shop.chat("anna").await;
+        shop.chat("guest").await;
+        shop.run("subject link guest anna").await;
+        let held = hold(&shop, "--ref anna").await;
+        let ticket = format!("{}.ticket", shop.write("anna", ""));
+        shop.assert_refused(
+            &format!("subject erase anna --urgent --ticket {ticket}"),
+            "LEGAL_HOLD",
+        )
+        .await;
+        assert!(std::fs::exists(format!("{ticket}.1")).unwrap());
+        let listed = shop.run("erasure list").await;
+        assert_eq!(
+            json!([listed["status"], listed["deferred"]]),
+            json!(["REQUESTED", true])
+        );
+        let id = string(&listed, "request");
+        assert_eq!(shop.run(&format!("erasure show {id}")).await, listed);
+
+        let client = cluster.client(shop.name).await;
+        let mut watch = client.erasures().watch(&id);
+        assert!(watch.next().await.unwrap().unwrap().deferred);
+        shop.run(&format!("hold release {held}")).await;
+        let mut last = None;
+        while let Some(step) = watch.next().await {
+            last = Some(step.unwrap());
+        }
+        let last = last.unwrap();
+        assert!(last.destroy_time.is_some() && !last.deferred);
+        let shown = shop.run(&format!("erasure show {id}")).await;
+        assert_eq!(shown["requested_at_ms"], listed["requested_at_ms"]);
+        shop.run(&format!("erasure receipt {id} -o alike.receipt")).await;
+        shop.run("audit policy -o alike.trust").await;
+        let verify = "verify receipt alike.receipt --min-strength test --policy alike.trust";
+        shop.run(&format!("{verify} --ticket {ticket}")).await;
+    });
+}
+
+#[test]
+fn deferred_erasures_are_listed_first_and_their_requester_can_cancel_them() {
+    run(async |cluster| {
+        let shop = Tenant::with_policy(cluster, "paged").await;
+        for name in ["anna", "bert", "cleo"] {
+            shop.chat(name).await;
+        }
+        shop.run("subject erase cleo --hold 600").await;
+        for name in ["anna", "bert"] {
+            hold(&shop, &format!("--ref {name}")).await;
+            shop.assert_refused(&format!("subject erase {name} --role platform"), "LEGAL_HOLD")
+                .await;
+        }
+        let client = cluster.client(shop.name).await;
+        let mut listed = Vec::new();
+        let mut pages = client.erasures().list(1);
+        while let Some(page) = pages.next_page().await.unwrap() {
+            assert_eq!(page.len(), 1);
+            listed.extend(page);
+        }
+        assert_eq!(
+            Vec::from_iter(listed.iter().map(|it| it.deferred)),
+            [true, true, false]
+        );
+        for erasure in &listed[..2] {
+            shop.run(&format!("erasure cancel {} --role platform", erasure.id))
+                .await;
+        }
+        shop.assert_texts("--ref anna", &["help"]).await;
+        shop.assert_texts("--ref bert", &["help"]).await;
     });
 }
 
@@ -263,6 +342,11 @@ fn a_hold_on_a_member_defers_only_the_erasures_of_those_who_wrote_in_the_group()
         .await;
         hold(&shop, "--subject held").await;
         shop.assert_refused("subject erase writer", "LEGAL_HOLD").await;
+        assert_eq!(
+            shop.run("subject lift writer --informed").await["restricted"],
+            false
+        );
+        shop.chat("writer").await;
         shop.run("subject erase silent --urgent --wait destroyed").await;
         shop.chat("silent").await;
         assert_eq!(shop.lines("read --ref club").await[0]["text"], "held");

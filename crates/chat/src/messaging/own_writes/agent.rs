@@ -38,7 +38,7 @@ impl ChatService {
             .groups
             .control()
             .with_view(|view| control::erasures_of(view, &tenant.key().kid(), None, ERASURES_MAX))??;
-        later.retain(|(_, row)| issued <= Some(row.requested));
+        later.retain(|(_, row)| issued <= Some(row.fenced.0));
         let may_be_erased = later.len() == ERASURES_MAX
             || later.iter().any(|(id, row)| {
                 row.kind == KeyKind::Subject.tag()

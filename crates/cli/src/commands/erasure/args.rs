@@ -168,7 +168,7 @@ pub(crate) enum ErasureCommand {
         #[arg(short = 'o', long = "out", value_name = "FILE")]
         file: Option<PathBuf>,
     },
-    /// Cancel an erasure that is REQUESTED or FENCED (role dpo, or platform for its own requests), or deferred (role dpo)
+    /// Cancel an erasure that is REQUESTED or FENCED (role dpo, or platform for its own requests)
     Cancel {
         /// The erasure's id, 32 hex digits
         #[arg(value_name = "ERASURE")]

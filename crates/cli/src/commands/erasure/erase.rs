@@ -92,6 +92,7 @@ async fn run(
         hold_seconds: options.hold,
         case_id: options.case.clone().unwrap_or_default(),
         include_conversations_of_others: options.include_conversations_of_others,
+        accept_deferral: true,
         ..Default::default()
     };
     if let Some(path) = options.ticket.as_deref().filter(|path| path.exists()) {
@@ -113,6 +114,9 @@ async fn run(
     let mut saved = saved.and(linked.unwrap_or(Ok(())));
     if let (Some(path), Some(ticket)) = (&options.ticket, &requested.ticket_after_cancellation) {
         saved = saved.and(save_later_ticket(global, path, ticket));
+    }
+    if let Some(deferral) = requested.deferral {
+        return saved.and(Err(deferral.into()));
     }
     let erasures = client
         .erasures()
@@ -166,7 +170,7 @@ fn save_ticket(
             check_ticket(ticket, tenant, target, erasure)
         }
         (Some(_), None) => Err(Failure::local(
-            "the erasure is in progress, but there is no ticket: its key is already gone, or the \
+            "the erasure is recorded, but there is no ticket: its key is already gone, or the \
              conversation was identified by --id",
         )),
     }

@@ -125,6 +125,7 @@ pub(crate) fn erasure_in_state(id: &str, state: ErasureState, kind: ErasureKind)
         | ErasureState::Cancelled => (Vec::new(), ErasureGrade::Unspecified),
     };
     Erasure {
+        deferred: false,
         id: id.to_owned(),
         braked: false,
         kind: kind.into(),

@@ -81,20 +81,13 @@ pub(crate) async fn request(visit: &Visit) -> Result<Reply, Problem> {
         urgent: true,
         hold_seconds: visit.query.choice("wait")?,
         case_id: case.id.clone(),
+        accept_deferral: true,
         ..Default::default()
     };
     // The SDK limits the wait. An earlier end would lose the ticket.
-    match Box::pin(client.erasures().request(request))
-        .await
-        .map_err(Problem::from)
-    {
-        Ok(requested) => {
-            if let Some(ticket) = Ticket::of(requested) {
-                visit.console.tickets.insert(&case.id, ticket, TICKET_LIFETIME);
-            }
-        }
-        Err(problem) if problem.is_deferral => {}
-        Err(problem) => return Err(problem),
+    let requested = Box::pin(client.erasures().request(request)).await?;
+    if let Some(ticket) = Ticket::of(requested) {
+        visit.console.tickets.insert(&case.id, ticket, TICKET_LIFETIME);
     }
     Ok(to_case(&case.id))
 }

@@ -24,7 +24,7 @@ use super::{cases, erasure, person};
 use crate::forms::{self, action_link, button, folded, form, hidden, primary, refresh};
 use crate::problem::Problem;
 use crate::reply::Reply;
-use crate::visit::Visit;
+use crate::visit::{Ticket, Visit};
 use crate::widgets::{aside, card, code, facts, table, text, time, words};
 use next::{Step, Work};
 use state::{State, kept_ticket};
@@ -115,6 +115,20 @@ fn step_cards(visit: &Visit, state: &State, progress: Option<&Progress>) -> Vec<
     cards
 }
 
+/// Offers the tickets that the console has kept. They are urgent if the erasure may outlast them.
+fn tickets(case: &Case, ticket: Option<&Ticket>, is_urgent: bool) -> Html {
+    html! {
+        @if let Some(ticket) = ticket {
+            p.soft[!is_urgent].notice[is_urgent].warn[is_urgent] { "Only the ticket shows whom the receipt is about. Give it to the person: the console keeps it for a day, and until it restarts." }
+            p.actions { a.button href={ "ticket?id=" (case.id) } { "Download the ticket" } }
+            @if !ticket.linked.is_empty() {
+                p.soft { "To leave out the person's linked visitors, give an import their tickets or their references." }
+                p.actions { a.button href={ "linked-tickets?id=" (case.id) } { "Download the visitors' tickets" } }
+            }
+        }
+    }
+}
+
 async fn erasure_of(visit: &Visit, client: &Client, case: &Case, progress: &Progress) -> Html {
     match progress {
         Progress::Started(started, _) => {
@@ -127,19 +141,15 @@ async fn erasure_of(visit: &Visit, client: &Client, case: &Case, progress: &Prog
             html! {
                 (erasure::summary(visit, started))
                 (erasure::evidence(visit, client, started, ticket.as_ref()).await)
-                @if ticket.is_some() {
-                    p.soft[!is_waiting].notice[is_waiting].warn[is_waiting] { "Only the ticket shows whom the receipt is about. Give it to the person: the console keeps it for a day, and until it restarts." }
-                    p.actions { a.button href={ "ticket?id=" (case.id) } { "Download the ticket" } }
-                }
-                @if ticket.as_ref().is_some_and(|it| !it.linked.is_empty()) {
-                    p.soft { "To leave out the person's linked visitors, give an import their tickets or their references." }
-                    p.actions { a.button href={ "linked-tickets?id=" (case.id) } { "Download the visitors' tickets" } }
-                }
+                (tickets(case, ticket.as_ref(), is_waiting))
                 @if is_running { (refresh("Update this page automatically", 3)) }
             }
         }
         Progress::Deferred => {
-            html! { p { "The erasure is recorded, and starts when no legal hold or restore defers it, unless it needs your decision first. " a href="holds" { "See the deferred erasures" } "." } }
+            html! {
+                p { "The erasure is recorded, and starts when no legal hold or restore defers it, unless it needs your decision first. " a href="holds" { "See the deferred erasures" } "." }
+                (tickets(case, visit.console.tickets.get(&case.id).as_ref(), true))
+            }
         }
         Progress::Dropped => html! { p { "The deferred erasure was cancelled." } },
     }

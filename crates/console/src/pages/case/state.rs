@@ -105,12 +105,14 @@ impl State {
             Err(problem) if problem.status == StatusCode::NOT_FOUND => {
                 Ok(self.person.as_ref().map(not_started))
             }
+            Ok(erasure) if erasure.deferred => Ok(Some(Progress::Deferred)),
+            Ok(erasure) if erasure.fence_time.is_none() => Ok(self.person.as_ref().map(not_started)),
             found => Ok(Some(Progress::Started(Box::new(found?), Vec::new()))),
         }
     }
 }
 
-/// A deferred erasure has no row, so only the person's status shows whether it is pending.
+/// The case's erasure ended before it started. The person's status shows whether another one is pending.
 fn not_started(person: &DescribeSubjectResponse) -> Progress {
     match person
         .status

@@ -227,6 +227,7 @@ pub fn oldest_unpurged_ms(view: &dyn StateView, erased: u64, now: TimeMs) -> Res
         ErasureState::Rekeyed { time, .. } => Some(time),
         ErasureState::Destroyed { rekeyed, .. } => Some(rekeyed),
         ErasureState::Requested
+        | ErasureState::Deferred
         | ErasureState::Fenced
         | ErasureState::Cancelling { .. }
         | ErasureState::Cancelled { .. } => None,

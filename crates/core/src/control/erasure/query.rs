@@ -213,6 +213,7 @@ pub fn missing_holders(view: &dyn StateView, row: &ErasureRow) -> Result<Vec<Nod
             epoch, full: None, ..
         } => Ok(DestructionStatus::read(view)?.unattested_nodes(epoch)),
         ErasureState::Requested
+        | ErasureState::Deferred
         | ErasureState::Fenced
         | ErasureState::Destroyed { .. }
         | ErasureState::Cancelling { .. }

@@ -3,6 +3,8 @@
 use eunoe_evidence::Grade;
 use eunoe_types::{DecodeError, ErasureId, Kid, RequesterMac, TimeMs, limits};
 
+use super::command::RequestErasure;
+use crate::control::row::KeyStateRow;
 use crate::encoding::{List, fields, row, variants};
 use crate::table;
 
@@ -11,6 +13,8 @@ use crate::table;
 pub enum ErasureState {
     /// Waiting for a second person.
     Requested,
+    /// Recorded, but kept from starting. It has a [`Deferral`](super::deferral::Deferral), and no number yet.
+    Deferred,
     /// The data is unreadable, but the keys still exist.
     Fenced,
     /// The current root cannot unwrap the keys.
@@ -55,6 +59,7 @@ variants! {
         4 => Destroyed { epoch, rekeyed, time, full, grade },
         5 => Cancelling { time },
         6 => Cancelled { time },
+        7 => Deferred,
     }
 }
 
@@ -199,14 +204,46 @@ impl ErasureState {
     pub fn cancelled(&self) -> Option<TimeMs> {
         match self {
             Self::Cancelling { time, .. } | Self::Cancelled { time, .. } => Some(*time),
-            Self::Requested | Self::Fenced | Self::Rekeyed { .. } | Self::Destroyed { .. } => None,
+            Self::Requested
+            | Self::Deferred
+            | Self::Fenced
+            | Self::Rekeyed { .. }
+            | Self::Destroyed { .. } => None,
         }
     }
 }
 
 impl ErasureRow {
+    /// Returns the row of a request that has fenced nothing.
+    pub(super) fn new(request: &RequestErasure, target: &KeyStateRow, state: ErasureState) -> Self {
+        Self {
+            number: 0,
+            kind: target.kind,
+            state,
+            reason: request.reason,
+            urgent: request.urgent,
+            hold_s: request.hold_s,
+            target: request.target,
+            tenant: request.tenant,
+            requester: request.requester,
+            commit: target.commit,
+            requested: request.time,
+            fenced: (TimeMs(0), 0),
+            keys: 0,
+            left: 0,
+            expanding: 0,
+            last_erased: 0,
+            purged: None,
+        }
+    }
+
     pub(crate) fn key(id: &ErasureId) -> Vec<u8> {
         table::key(table::ERASURE, &[id.as_bytes()])
+    }
+
+    /// Whether it has ever fenced its target.
+    pub fn has_started(&self) -> bool {
+        self.fenced.1 > 0
     }
 
     /// Returns the stage. Meaningful only while the erasure has fenced keys.

@@ -6,6 +6,7 @@ use super::super::retention::bucket_key;
 use super::super::row::{KeyState, KeyStateRow};
 use super::epoch_row;
 use crate::control::custody::destruction::DestructionStatus;
+use crate::control::erasure::deferral::Deferral;
 use crate::control::erasure::purge::unpurged_key;
 use crate::control::erasure::row::{
     ErasureRow, ErasureState, child_key, destroyed_key, erasure_of_key, expand_key, fenced_key,
@@ -110,11 +111,18 @@ pub(super) fn erasure(
     value: &[u8],
 ) -> Result<(), Unchecked> {
     let row = ErasureRow::decode(value)?;
-    let listed = view.get(&erasure_of_key(&row.tenant, row.number))?;
-    pass.expect(listed.is_some_and(|listed| listed == id.0), Rule::ErasuresListed);
+    let is_listed = match row.state == ErasureState::Deferred {
+        true => related_row(view, &Deferral::key(&row.target), Deferral::decode)?
+            .is_some_and(|it| it.request.id == *id),
+        false => view
+            .get(&erasure_of_key(&row.tenant, row.number))?
+            .is_some_and(|listed| listed == id.0),
+    };
+    pass.expect(is_listed, Rule::ErasuresListed);
     let target = key_row(view, &row.target)?.map(|key| key.state);
     let target_matches = match (row.state, target) {
         (_, None) => false,
+        (ErasureState::Deferred, Some(key)) => !matches!(key, KeyState::Erased { .. }),
         (
             ErasureState::Requested | ErasureState::Cancelling { .. } | ErasureState::Cancelled { .. },
             Some(_),
@@ -125,7 +133,7 @@ pub(super) fn erasure(
     };
     let is_rekeyed = row.is_rekeyed();
     let counts = match row.state {
-        ErasureState::Requested => is_rekeyed && row.keys == 0 && row.fenced.1 == 0,
+        ErasureState::Requested | ErasureState::Deferred => is_rekeyed && row.keys == 0 && row.fenced.1 == 0,
         ErasureState::Fenced | ErasureState::Cancelling { .. } => {
             let is_plausible = row.left > 0 && row.left <= row.keys && row.fenced.1 > 0;
             is_plausible && row_exists(view, &row.in_progress_key(id))?
@@ -150,6 +158,19 @@ pub(super) fn erasure(
         let is_destroyed = epoch < DestructionStatus::read(view)?.destroyed_before();
         pass.expect(is_destroyed, Rule::DestroyedByAll);
     }
+    Ok(())
+}
+
+pub(super) fn deferral(
+    pass: &mut Pass,
+    view: &dyn StateView,
+    key: &[u8],
+    value: &[u8],
+) -> Result<(), Unchecked> {
+    let target = Kid(part(key, 0)?);
+    let row = erasure_row(view, &Deferral::decode(value)?.request.id)?;
+    let is_deferred = row.is_some_and(|row| row.state == ErasureState::Deferred && row.target == target);
+    pass.expect(is_deferred, Rule::ErasuresListed);
     Ok(())
 }
 

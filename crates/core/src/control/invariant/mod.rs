@@ -78,6 +78,7 @@ pub(crate) fn check_row(
         table::KEY_CHILD => keys::child(pass, view, key, value)?,
         table::FENCED => keys::fenced(pass, view, key)?,
         table::ERASURE => keys::erasure(pass, view, &ErasureId(part(key, 0)?), value)?,
+        table::DEFERRAL => keys::deferral(pass, view, key, value)?,
         table::ERASURE_OF => keys::erasure_of(pass, view, key, value)?,
         table::EXPAND => keys::expand(pass, view, key)?,
         table::REKEYED => keys::rekeyed(pass, view, key)?,

@@ -3,8 +3,12 @@
 use eunoe_types::{DecodeError, Decoder, Encoder, HoldId, Kid, TimeMs, limits};
 
 use super::hold::HoldRow;
+use crate::control::erasure::deferral::DeferralStep;
 use crate::encoding::{Field, Form, List, fields};
 use crate::record::{RecordWrite, Writes};
+
+/// The tag of a step of a deferral, which a write follows.
+const WITH_DEFERRAL: u8 = 8;
 
 /// A command that concerns one tenant's records or legal holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,6 +26,9 @@ impl Field<'_> for RightsCommand {
         e.fixed(self.tenant.as_bytes()).varint(self.time.0);
         match &self.action {
             RightsAction::Write(batch) => {
+                if let Some(step) = &batch.deferral {
+                    step.put(e.u8(WITH_DEFERRAL));
+                }
                 let tag = if batch.logged.is_empty() { 1 } else { 6 };
                 Writes::OF_CONTROL_GROUP.put_as(&batch.writes, e.u8(tag).u8(u8::from(batch.is_binding)));
                 e.varint(batch.adoptions.len() as u64);
@@ -53,8 +60,17 @@ impl Field<'_> for RightsCommand {
     fn take(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         let tenant = Kid(d.array()?);
         let time = TimeMs(d.varint()?);
-        let action = match d.u8()? {
-            tag @ (1 | 6) => RightsAction::Write(WriteRecords {
+        let mut tag = d.u8()?;
+        let mut deferral = None;
+        if tag == WITH_DEFERRAL {
+            deferral = Some(Box::new(DeferralStep::take(d)?));
+            tag = Some(d.u8()?)
+                .filter(|tag| [1, 6].contains(tag))
+                .ok_or(DecodeError::Range)?;
+        }
+        let action = match tag {
+            1 | 6 => RightsAction::Write(WriteRecords {
+                deferral,
                 is_binding: d.flag()?,
                 writes: Writes::OF_CONTROL_GROUP.take_as(d)?,
                 adoptions: d.list(limits::PIN_KEYS_MAX, |d| Ok((Kid(d.array()?), Kid(d.array()?))))?,
@@ -138,4 +154,6 @@ pub struct WriteRecords {
     pub is_binding: bool,
     /// Salted digests of statements, to which the transparency log commits.
     pub logged: Vec<[u8; 32]>,
+    /// What changes with them in a deferred erasure.
+    pub deferral: Option<Box<DeferralStep>>,
 }

@@ -96,6 +96,7 @@ fn combinations(count: usize, size: usize) -> usize {
 }
 
 /// A realm of three nodes.
+#[derive(Clone)]
 pub(crate) struct Group {
     pub(crate) rows: Rows,
     index: u64,

@@ -4,7 +4,7 @@ mod audit_events;
 mod backup_rule;
 mod backups;
 mod custody;
-mod erasure;
+pub(crate) mod erasure;
 pub(crate) mod generate;
 pub(crate) mod group;
 mod key_creation;

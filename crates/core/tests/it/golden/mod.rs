@@ -11,6 +11,7 @@ mod control_commands;
 mod control_rows;
 pub(crate) mod data_commands;
 mod data_rows;
+mod deferral;
 mod desk;
 mod egress;
 mod leaders;

@@ -117,7 +117,7 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
         writes: vec![put(&status, Expected::Absent, 0x0102)],
         adoptions: vec![(kid(0), kid(1))],
         is_binding: true,
-        logged: Vec::new(),
+        ..WriteRecords::default()
     };
     let pin = RightsAction::Pin {
         id: HOLD,

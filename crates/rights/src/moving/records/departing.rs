@@ -5,7 +5,7 @@ use eunoe_chat::call::requester::RequesterIdentity;
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::moving::departure::{Sink as _, id_bytes};
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::control::RequestErasure;
+use eunoe_core::control::{Command, RequestErasure};
 use eunoe_core::record::{Collection, RecordName, Sealed};
 use eunoe_proto::accountability::NotificationKind;
 use eunoe_proto::record::{Job, OutboxItem, Status};
@@ -17,7 +17,7 @@ use prost::Message as _;
 use crate::moving::export::Export;
 use crate::notifier::erasures::erasure_of;
 use crate::notifier::item::Outbox;
-use crate::stored::{deferred_request, stored_kid};
+use crate::stored::{deferral_of, stored_kid};
 
 impl Export<'_> {
     /// Sends a record, unless it has ended or has no use in the target.
@@ -58,22 +58,22 @@ impl Export<'_> {
         Ok(())
     }
 
-    /// Returns whether a job's key moves.
+    /// Lets a job carry its key's deferred erasure, and returns whether the key moves.
     fn complete_job(&self, record: &mut MovedRecord) -> ApiResult<bool> {
         let context = &self.service.context;
+        let kid = stored_kid(&record.id)?;
         let mut job = Job::decode(&record.value[..]).unwrap_or_default();
-        match deferred_request(&job)? {
-            Some(request) if context.erasure_row(&request.id)?.is_none() => {
-                record.party = self.requester(&request)?
-            }
-            // It has started and was cancelled. The target would not know that, and start it again.
-            Some(_) => {
-                job.erasure = Bytes::new();
-                record.value = job.encode_to_vec().into();
-            }
-            None => {}
+        // One that it still carries may have started and been cancelled. The target would start that again.
+        job.erasure = Bytes::new();
+        if let Some(deferral) = deferral_of(context, self.tenant, kid)? {
+            record.party = self.requester(&deferral.request)?;
+            job.is_joined = deferral.is_joined;
+            job.lifted_ms = deferral.lifted.map_or(0, |time| time.0);
+            job.covers_newer_key = self.service.erasure.rights.covers_newer_key(&deferral)?;
+            job.erasure = Command::RequestErasure(deferral.request).encode().into();
         }
-        Ok(context.groups.is_in_use(stored_kid(&record.id)?)?)
+        record.value = job.encode_to_vec().into();
+        Ok(context.groups.is_in_use(kid)?)
     }
 
     /// Returns the name of an erasure's requester, if it can be guessed. The request has only a MAC of it.
@@ -114,7 +114,8 @@ impl Export<'_> {
         let item = OutboxItem::decode(&record.value[..]).unwrap_or_default();
         if item.kind() == NotificationKind::Erasure {
             let erasure = context.erasure_row(&erasure_of(&item)?)?;
-            return Ok(item.is_erased_elsewhere || erasure.is_some_and(|row| row.state.cancelled().is_none()));
+            return Ok(item.is_erased_elsewhere
+                || erasure.is_some_and(|row| row.has_started() && row.state.cancelled().is_none()));
         }
         for kid in item.people.iter().filter_map(|kid| Kid::try_from(&kid[..]).ok()) {
             if context.groups.is_in_use(kid)? {

@@ -2,25 +2,28 @@
 
 use eunoe_chat::call::random_id;
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::control::{CancelErasure, Command, ErasureRow, Reply, RequestErasure};
-use eunoe_proto::record::Job;
+use eunoe_core::control::{DeferralStep, ErasureRow, RequestErasure};
 use eunoe_proto::rights::{CaseStep, CaseStepKind};
-use eunoe_types::{ErasureId, Fault, TenantId, limits};
+use eunoe_types::{ErasureId, TenantId, limits};
 
 use crate::cascade::covered;
 use crate::clearance::Cause;
 use crate::subjects::RightsService;
-use crate::subjects::deferred::asked_again;
 use crate::subjects::erasing::Order;
 
-/// Returns the new id, unless the erasure has no hold or cannot be cancelled.
+/// Returns the new id, unless the erasure has no hold or cannot be cancelled, or an upgrade is under way.
 pub(super) async fn defer_waiting(
     rights: &RightsService,
     tenant: &TenantId,
     id: ErasureId,
 ) -> ApiResult<Option<ErasureId>> {
     let groups = &rights.context.groups;
-    let Some(row) = rights.context.erasure_row(&id)?.filter(|row| row.is_waiting()) else {
+    let can_defer = rights.can_defer()?;
+    let Some(row) = rights
+        .context
+        .erasure_row(&id)?
+        .filter(|row| row.is_waiting() && can_defer)
+    else {
         return Ok(None);
     };
     let ErasureRow {
@@ -33,10 +36,7 @@ pub(super) async fn defer_waiting(
         requested: time,
         ..
     } = row;
-    let people = match rights.prepare_reinstatement(tenant, &id, &row).await {
-        Err(error) if error.reason == asked_again().reason => return Ok(None),
-        people => people?,
-    };
+    let people = rights.prepare_reinstatement(tenant, &id, &row).await?;
     let request = RequestErasure {
         id: ErasureId(random_id()?),
         target,
@@ -55,22 +55,13 @@ pub(super) async fn defer_waiting(
         nonce: None,
         time,
     };
-    // The job comes first, so that no failure drops the request.
-    let encoded = Command::RequestErasure(request.clone()).encode();
-    rights
-        .change_job(kid, target, &|job: &mut Job| job.erasure = encoded.clone().into())
-        .await?;
-    let cancel = Command::CancelErasure(CancelErasure {
-        id,
-        newest_tenant: None,
-        time: groups.clock().date_or_own(),
-    });
-    let reply = groups.propose_control(cancel.encode().into()).await?;
-    if Reply::decode(&reply).map_err(Fault::from)? != Reply::Done {
-        rights
-            .change_job(kid, target, &|job: &mut Job| job.erasure.clear())
-            .await?;
-        return Ok(None);
+    let step = DeferralStep::Replace {
+        waiting: id,
+        request: request.clone(),
+    };
+    match rights.change_job_with(kid, target, &|_| (), Some(&step)).await {
+        Err(error) if error.reason == "TOO_LATE" => return Ok(None),
+        replaced => replaced?,
     }
     rights.context.propagate_fences().await?;
     rights.finish_reinstatement(kid, &people).await?;

@@ -29,14 +29,19 @@ class Erasures(Base):
         urgent: bool = False,
         hold_seconds: int = 0,
         request_id: str = "",
+        accept_deferral: bool = False,
     ) -> types.RequestErasureResponse:
-        """Erases a person. Keep the response's `ticket`: nothing else can prove whom the receipt is about."""
+        """Erases a person. Keep the response's `ticket`: nothing else can prove whom the receipt is about.
+
+        With `accept_deferral`, an erasure that a legal hold defers is returned with its ticket, instead of an error.
+        """
         request = types.RequestErasureRequest(
             subject=subject,
             reason=_arguments.enum(types.ErasureReason, reason, "reason"),
             urgent=urgent,
             hold_seconds=hold_seconds,
             request_id=request_id,
+            accept_deferral=accept_deferral,
         )
         return await self.services.erasure.request_erasure(request)
 
@@ -48,6 +53,7 @@ class Erasures(Base):
         urgent: bool = False,
         hold_seconds: int = 0,
         request_id: str = "",
+        accept_deferral: bool = False,
     ) -> types.RequestErasureResponse:
         name = _arguments.conversation_name(conversation)
         request = types.RequestErasureRequest(
@@ -57,6 +63,7 @@ class Erasures(Base):
             urgent=urgent,
             hold_seconds=hold_seconds,
             request_id=request_id,
+            accept_deferral=accept_deferral,
         )
         return await self.services.erasure.request_erasure(request)
 

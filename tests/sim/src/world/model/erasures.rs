@@ -141,9 +141,6 @@ impl Model {
         }
         erasure.stage = Stage::Deferred;
         erasure.messages = messages;
-        if by == By::Person {
-            erasure.requester = Some(by);
-        }
         if !is_deferred {
             self.fence(at);
         } else if erasure.wait == Wait::None {

@@ -41,7 +41,7 @@ impl Calls {
             .await
         {
             Err(error) if error.reason == "NOT_FOUND" => Ok(None),
-            result => result.map(|view| Some(view.row)),
+            result => result.map(|view| Some(view.row).filter(ErasureRow::has_started)),
         }
     }
 

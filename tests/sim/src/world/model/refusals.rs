@@ -133,10 +133,6 @@ impl Model {
     fn may_cancel(&self, id: &str) -> Verdict {
         let erasure = self.erasure(id).ok_or("NOT_FOUND")?;
         refuse_if(erasure.stage == Stage::Destroyed, "TOO_LATE")?;
-        refuse_if(
-            erasure.is_deferred() && !self.is_in_use(erasure.target),
-            "NOT_FOUND",
-        )?;
         let is_joined = erasure.is_joined && !(erasure.is_deferred() && erasure.needs_decision);
         refuse_if(is_joined || self.is_superseded(erasure), "ASKED_AGAIN")
     }

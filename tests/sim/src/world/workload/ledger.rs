@@ -139,7 +139,7 @@ impl ClientState {
         let (step, rekeyed, destroyed) = match row.state {
             ErasureState::Cancelled { .. } => (Step::Cancelled, None, None),
             ErasureState::Cancelling { .. } => (Step::Cancelling, None, None),
-            ErasureState::Requested => (Step::Requested, None, None),
+            ErasureState::Requested | ErasureState::Deferred => (Step::Requested, None, None),
             ErasureState::Fenced => (Step::Fenced, None, None),
             ErasureState::Rekeyed { time, .. } => (Step::Rekeyed, Some(time.0), None),
             ErasureState::Destroyed {

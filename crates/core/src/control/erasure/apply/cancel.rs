@@ -6,7 +6,7 @@
 use eunoe_types::{ErasureId, Fault, Kid, LogPosition, TimeMs, limits};
 
 use super::fence::may_be_fenced;
-use super::{brake, epoch};
+use super::{brake, deferral, epoch};
 use crate::control::erasure::command::CancelErasure;
 use crate::control::erasure::lookup::{lineage_is, named_erasure};
 use crate::control::erasure::query::{erasure, newest_tenant, reinstated};
@@ -38,6 +38,13 @@ pub(crate) fn cancel(txn: &mut Txn<'_>, at: LogPosition, request: &CancelErasure
     match row.state {
         ErasureState::Cancelling { .. } | ErasureState::Cancelled { .. } => return Ok(Ok(Reply::Done)),
         ErasureState::Rekeyed { .. } | ErasureState::Destroyed { .. } => return Ok(Err(Rejection::TooLate)),
+        ErasureState::Deferred if deferral::stored(txn, &row)?.is_joined => {
+            return Ok(Err(Rejection::Superseded));
+        }
+        ErasureState::Deferred => {
+            deferral::end(txn, &row.target, time)?;
+            return Ok(Ok(Reply::Done));
+        }
         ErasureState::Requested => {
             // Nothing was fenced, and the transparency log has no entry for the request.
             row.state = ErasureState::Cancelled { time };

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::control::visibility;
 use eunoe_types::{ErasureId, Fault, KeyKind, Kid, LogPosition, TimeMs, limits};
 
-use super::cancel;
+use super::{cancel, deferral};
 use crate::control::erasure::lookup::named_erasure;
 use crate::control::erasure::purge;
 use crate::control::erasure::row::{
@@ -50,6 +50,8 @@ pub(super) fn drop_keys(
             }
         }
         rights::apply::erased::forget(txn, kid)?;
+        // Another erasure has left it nothing to do.
+        deferral::end(txn, kid, time)?;
         txn.delete(fenced_key(index, kid));
         txn.delete(key_of_erasure(&erasure, kid));
         key.state = KeyState::Erased { epoch };

@@ -1,9 +1,9 @@
 //! Applying erasures: fences a key and all its descendants.
 
 use eunoe_types::sabotage::{self, Sabotage};
-use eunoe_types::{ErasureId, Fault, Kid, LogPosition, TimeMs, limits};
+use eunoe_types::{ErasureId, Fault, Kid, LogPosition, limits};
 
-use super::{cancel, overlap};
+use super::{cancel, deferral, overlap};
 use crate::control::erasure::command::{REASON_RETENTION, RequestErasure, are_two_people};
 use crate::control::erasure::lookup::named_erasure;
 use crate::control::erasure::query::erasure;
@@ -33,9 +33,19 @@ pub(crate) fn request_by_rule(
     request: &RequestErasure,
     rule: Option<u64>,
 ) -> Result<Answer, Fault> {
-    if let Some(known) = erasure(txn, &request.id)? {
-        return repeated_request(txn, at, request, known);
+    match erasure(txn, &request.id)? {
+        Some(known) => repeated_request(txn, at, request, known),
+        None => start(txn, at, request, rule),
     }
+}
+
+/// Starts an erasure that is new or deferred.
+pub(super) fn start(
+    txn: &mut Txn<'_>,
+    at: LogPosition,
+    request: &RequestErasure,
+    rule: Option<u64>,
+) -> Result<Answer, Fault> {
     let Some(key) = key_state(txn, &request.target)? else {
         return Ok(Err(Rejection::NoSuchKey));
     };
@@ -48,25 +58,9 @@ pub(crate) fn request_by_rule(
         return Ok(Err(Rejection::Held));
     }
     let mut row = ErasureRow {
-        number: count(txn, &request.tenant)?,
-        kind: key.kind,
-        state: ErasureState::Requested,
-        reason: request.reason,
-        urgent: request.urgent,
-        hold_s: request.hold_s,
-        target: request.target,
-        tenant: request.tenant,
-        requester: request.requester,
-        commit: key.commit,
-        requested: request.time,
-        fenced: (TimeMs(0), 0),
-        keys: 0,
-        left: 0,
-        expanding: 0,
-        last_erased: 0,
-        purged: None,
+        number: next_number(txn, request)?,
+        ..ErasureRow::new(request, &key, ErasureState::Requested)
     };
-    txn.put(erasure_of_key(&request.tenant, row.number), request.id.0.to_vec());
     if !request.two_people {
         fence_target(txn, at, request, rule, &mut row)?;
     }
@@ -77,7 +71,7 @@ pub(crate) fn request_by_rule(
     }))
 }
 
-/// Handles a known request id: a retry, the second person's confirmation, or another requester who joins.
+/// Handles a known request id: a retry, a deferred start, the second person's confirmation, or a requester who joins.
 fn repeated_request(
     txn: &mut Txn<'_>,
     at: LogPosition,
@@ -86,6 +80,9 @@ fn repeated_request(
 ) -> Result<Answer, Fault> {
     if (known.target, known.tenant) != (request.target, request.tenant) {
         return Ok(Err(Rejection::RequestIdReused));
+    }
+    if known.state == ErasureState::Deferred {
+        return deferral::start(txn, at, request, &known);
     }
     let is_second =
         known.state == ErasureState::Requested && are_two_people(&known.requester, &request.requester);
@@ -135,6 +132,13 @@ fn is_held(txn: &Txn<'_>, request: &RequestErasure) -> Result<bool, Fault> {
     }
     // Expiry waits for the confirmation of a restore, which may have lost a hold.
     Ok(request.reason == REASON_RETENTION && unconfirmed_since(txn, &request.tenant)?.is_some())
+}
+
+/// Lists an erasure as its tenant's newest, and returns its number.
+pub(super) fn next_number(txn: &mut Txn<'_>, request: &RequestErasure) -> Result<u64, Fault> {
+    let number = count(txn, &request.tenant)?;
+    txn.put(erasure_of_key(&request.tenant, number), request.id.0.to_vec());
+    Ok(number)
 }
 
 /// Returns the number of erasures of a tenant.
@@ -242,6 +246,7 @@ pub(crate) fn expand(txn: &mut Txn<'_>, at: LogPosition, id: &ErasureId) -> Resu
         ErasureState::Fenced if row.expanding > 0 => fence_more(txn, at, id, &mut row)?,
         ErasureState::Cancelling { time } => cancel::reinstate_more(txn, at, id, &mut row, time)?,
         ErasureState::Requested
+        | ErasureState::Deferred
         | ErasureState::Fenced
         | ErasureState::Rekeyed { .. }
         | ErasureState::Destroyed { .. }

@@ -2,6 +2,7 @@
 
 pub(crate) mod brake;
 pub(crate) mod cancel;
+pub(crate) mod deferral;
 pub(crate) mod drop_keys;
 pub(crate) mod epoch;
 pub(crate) mod fence;

@@ -4,6 +4,7 @@ use crate::control::visibility;
 use eunoe_types::{Fault, Kid, LogPosition};
 
 use super::holds;
+use crate::control::erasure::apply::deferral;
 use crate::control::erasure::lookup::is_in_use;
 use crate::control::erasure::row::child_key;
 use crate::control::query::{epoch, key_state};
@@ -24,7 +25,8 @@ pub(super) fn write(
     command: &RightsCommand,
     batch: &WriteRecords,
 ) -> Result<Answer, Fault> {
-    if let Some(answer) = write_all(txn, at, &batch.writes)? {
+    let verdict = apply::check(txn, &batch.writes, |kid| is_in_use(txn, *kid))?;
+    if let Some(answer) = write_batch(txn, at, command, batch, verdict)? {
         return Ok(answer);
     }
     for (adopter, dependent) in &batch.adoptions {
@@ -37,8 +39,8 @@ pub(super) fn write(
     Ok(Ok(Reply::Done))
 }
 
-/// Applies a command of a tenant that is not in use. While its erasure may be cancelled, it takes the jobs that must
-/// follow a cancellation, and nothing else.
+/// Applies a command of a tenant that is not in use. While its erasure may be cancelled, it takes the jobs and the deferrals
+/// that must follow a cancellation, and nothing else.
 pub(super) fn write_under_fence(
     txn: &mut Txn<'_>,
     at: LogPosition,
@@ -50,7 +52,7 @@ pub(super) fn write_under_fence(
     let tenant = key_state(txn, &command.tenant)?;
     let is_allowed = tenant.is_some_and(|key| matches!(key.state, KeyState::Fenced { .. }))
         && Capability::JobsUnderFence.is_enabled(txn)?
-        && !batch.writes.is_empty()
+        && (!batch.writes.is_empty() || batch.deferral.is_some())
         && batch.adoptions.is_empty()
         && batch.logged.is_empty()
         && batch
@@ -61,13 +63,29 @@ pub(super) fn write_under_fence(
         return Ok(Err(Rejection::KeyErased));
     }
     let verdict = apply::check(txn, &batch.writes, |kid| Ok(*kid == command.tenant))?;
-    if let Some(answer) = write_checked(txn, at, &batch.writes, verdict)? {
+    if let Some(answer) = write_batch(txn, at, command, batch, verdict)? {
         return Ok(answer);
     }
     if batch.is_binding {
         note_binding(txn, command)?;
     }
     Ok(Ok(Reply::Done))
+}
+
+/// Applies a batch's step and its writes, or neither. If it changes nothing, returns the command's answer.
+fn write_batch(
+    txn: &mut Txn<'_>,
+    at: LogPosition,
+    command: &RightsCommand,
+    batch: &WriteRecords,
+    verdict: Verdict,
+) -> Result<Option<Answer>, Fault> {
+    if let (Verdict::Valid(_), Some(step)) = (&verdict, &batch.deferral)
+        && let Err(rejection) = deferral::apply(txn, at, step, command.time)?
+    {
+        return Ok(Some(Err(rejection)));
+    }
+    write_checked(txn, at, &batch.writes, verdict)
 }
 
 /// Writes records. If it changes nothing, returns the command's answer.

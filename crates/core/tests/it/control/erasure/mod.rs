@@ -2,6 +2,7 @@
 
 mod brake;
 mod cancel;
+pub(crate) mod deferral;
 mod exposure_model;
 mod properties;
 mod purge;

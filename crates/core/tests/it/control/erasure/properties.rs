@@ -199,7 +199,7 @@ proptest! {
                 prop_assert_eq!(row.keys, ever_fenced.max(reinstated_immediately));
                 prop_assert_eq!((row.left, row.expanding), (left, open));
                 match row.state {
-                    ErasureState::Requested => prop_assert_eq!((row.keys, row.fenced.1), (0, 0)),
+                    ErasureState::Requested | ErasureState::Deferred => prop_assert_eq!((row.keys, row.fenced.1), (0, 0)),
                     ErasureState::Fenced | ErasureState::Cancelling { .. } => {
                         prop_assert!(left > 0 && row.fenced.1 > 0);
                         in_progress.insert((row.fenced.1, id));
@@ -262,6 +262,7 @@ proptest! {
                         destroyed.insert([&epoch.to_be_bytes()[..], &id.0].concat())
                     }
                     ErasureState::Requested
+                    | ErasureState::Deferred
                     | ErasureState::Fenced
                     | ErasureState::Destroyed { .. }
                     | ErasureState::Cancelling { .. }

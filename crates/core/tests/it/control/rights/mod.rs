@@ -37,7 +37,7 @@ pub(crate) fn write(writes: Vec<RecordWrite>) -> Command<'static> {
     }))
 }
 
-fn adopt(adopter: Kid, dependent: Kid) -> Command<'static> {
+pub(crate) fn adopt(adopter: Kid, dependent: Kid) -> Command<'static> {
     command(RightsAction::Write(WriteRecords {
         adoptions: vec![(adopter, dependent)],
         ..WriteRecords::default()
@@ -69,7 +69,7 @@ fn rekey(group: &mut Group, keys: Vec<Kid>) {
     group.switch();
 }
 
-fn assert_valid(group: &Group) {
+pub(crate) fn assert_valid(group: &Group) {
     assert_eq!(
         Pass::new(GroupId::CONTROL).finish(&group.rows).expect("reads"),
         vec![]
