@@ -50,7 +50,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Html, Problem> {
     Ok(html! {
         (card("What is stored", html! {
             (stored(&person))
-            @if status.restriction.is_some() { (form(visit, "lift", lift)) }
+            @if status.restriction.is_some() || status.erasure_deferred { (form(visit, "lift", lift)) }
         }))
         (card("Requests", html! {
             (table(&cases::COLUMNS, person.cases.iter().map(cases::row), "No request of this person is recorded."))
@@ -78,7 +78,8 @@ pub(super) fn stored(person: &DescribeSubjectResponse) -> Html {
     };
     let processing = html! {
         @if let Some(restriction) = status.restriction { (badge(Tone::Warn, "Restricted")) small { "Since " (time(restriction.time)) } }
-        @else if !status.erasure_deferred { "Not restricted" }
+        @else if status.erasure_deferred { (badge(Tone::Warn, "Restricted")) small { "Until the erasure starts" } }
+        @else { "Not restricted" }
         @if status.erasure_deferred || status.erasure_pending { " " (badge(Tone::Warn, "Erasure deferred")) }
         @if person.held { " " (badge(Tone::Warn, "Legal hold")) }
     };

@@ -1,10 +1,11 @@
 //! Withdraws a consent or objects to a purpose, after a page that states what follows.
 
 use eunoe_client::types::{
-    DescribeSubjectResponse, LegalBasis, ObjectToPurposeRequest, Purpose, PurposeState, SubjectStatus,
-    WithdrawConsentRequest,
+    DescribeSubjectResponse, LegalBasis, ObjectToPurposeRequest, Purpose, PurposeDecision, PurposeState,
+    SubjectStatus, WithdrawConsentRequest,
 };
 use eunoe_views::export::html::{block, details, list as joined};
+use eunoe_views::language::Language;
 use maud::{Html, html};
 use url::form_urlencoded::byte_serialize;
 
@@ -22,16 +23,22 @@ enum Choice {
     Object,
 }
 
-fn state(purpose: &Purpose, status: &SubjectStatus) -> PurposeState {
-    let decision = status
-        .decisions
-        .iter()
-        .find(|decision| decision.purpose == purpose.name);
-    decision.map_or(PurposeState::Unspecified, |decision| decision.state())
+fn decision<'a>(purpose: &Purpose, status: &'a SubjectStatus) -> Option<&'a PurposeDecision> {
+    status.decisions.iter().find(|it| it.purpose == purpose.name)
+}
+
+/// Words what applies to a purpose now.
+fn state(l: Language, purpose: &Purpose, status: &SubjectStatus) -> &'static str {
+    match decision(purpose, status) {
+        Some(decision) => l.decision(decision),
+        None if purpose.basis() == LegalBasis::Consent => l.text("not_consented"),
+        None => l.text(PurposeState::Unspecified.as_str_name()),
+    }
 }
 
 fn choice(purpose: &Purpose, status: &SubjectStatus) -> Option<Choice> {
-    match (purpose.basis(), state(purpose, status)) {
+    let state = decision(purpose, status).map_or(PurposeState::Unspecified, PurposeDecision::state);
+    match (purpose.basis(), state) {
         (LegalBasis::Consent, PurposeState::Consented) => Some(Choice::Withdraw),
         (LegalBasis::Consent, _) => None,
         (_, PurposeState::Unspecified | PurposeState::Active) if purpose.admits_objection() => {
@@ -46,16 +53,13 @@ pub(super) fn list(person: &Person<'_>, purposes: &[Purpose], status: &SubjectSt
     let l = person.l;
     html! {
         @for purpose in purposes {
-            @let state = state(purpose, status);
-            @let lacks_consent = state == PurposeState::Unspecified && purpose.basis() == LegalBasis::Consent;
-            @let shown = if lacks_consent { l.text("not_consented") } else { l.text(state.as_str_name()) };
             div.card {
                 h3 { (inline(&purpose.description)) }
                 (details([
                     (l.text("basis"), html! { (l.text(purpose.basis().as_str_name())) }),
                     (l.text("categories"), joined(&purpose.categories)),
                     (l.text("shared_with"), joined(&purpose.recipients)),
-                    (l.text("status"), html! { (shown) }),
+                    (l.text("status"), html! { (state(l, purpose, status)) }),
                 ]))
                 @if let Some(choice) = choice(purpose, status) {
                     @let name = String::from_iter(byte_serialize(purpose.name.as_bytes()));

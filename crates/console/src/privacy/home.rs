@@ -32,7 +32,8 @@ pub(super) async fn page(person: &Person<'_>) -> Result<Html, Problem> {
     };
     let status = described.status.unwrap_or_default();
     let known = described.facts.unwrap_or_default();
-    let is_deferred = status.erasure_deferred || status.erasure_pending;
+    let deferral = l.deferral(&status);
+    let is_deferred = deferral.is_some();
     let reads = match known.controller {
         Some(_) => card(l.text("readers"), reads(l, &client, &described.subject).await?),
         // A tenant without a policy has no ledger.
@@ -42,7 +43,7 @@ pub(super) async fn page(person: &Person<'_>) -> Result<Html, Problem> {
         p.about { (l.text("privacy_intro")) }
         (person.whose(&described.subject))
         @if !described.has_data { p.notice { (l.text("nothing_stored")) } }
-        @if is_deferred { p.notice.warn { (l.text("erased_later")) } }
+        @if let Some(deferral) = deferral { p.notice.warn { (deferral) } }
         @if is_deferred && person.visit.console.tickets.get(person.token).is_some() {
             p { (l.text("ticket_about")) }
             p.actions { a.button href=(person.href("ticket")) { (l.text("get_ticket")) } }

@@ -125,8 +125,9 @@ pub(super) fn status(l: Language, status: &SubjectStatus) -> Html {
     let SubjectStatus {
         decisions,
         restriction,
-        erasure_deferred,
-        erasure_pending,
+        // These are worded together.
+        erasure_deferred: _,
+        erasure_pending: _,
         review_case_id,
         linked,
         linked_visitors,
@@ -135,12 +136,12 @@ pub(super) fn status(l: Language, status: &SubjectStatus) -> Html {
     } = status;
     let items = html! {
         @if let Some(restriction) = restriction { li { (l.with("restricted_since", &[l.time(restriction.time)])) } }
-        @if *erasure_deferred || *erasure_pending { li { (l.text("erased_later")) } }
+        @if let Some(deferral) = l.deferral(status) { li { (deferral) } }
         @if !review_case_id.is_empty() { li { (l.text("review_open")) } }
         @if *linked { li { (l.text("is_linked")) } }
         @if *linked_visitors > 0 { li { (l.with("linked_visitors", &[html! { (linked_visitors) }])) } }
         @for decision in decisions {
-            @let state = html! { (l.text(decision.state().as_str_name())) };
+            @let state = html! { (l.decision(decision)) };
             li { (l.with("purpose_state", &[inline(&decision.purpose), state])) " (" (l.time(decision.time)) ")." }
         }
     };
@@ -151,5 +152,32 @@ fn or_else(cards: Vec<Html>, if_none: &str) -> Html {
     html! {
         @if cards.is_empty() { p { (if_none) } }
         @for each in cards { (each) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use eunoe_client::types::{PurposeDecision, PurposeState};
+
+    use super::*;
+
+    #[test]
+    fn a_paused_consent_and_a_deferred_erasures_restriction_are_named() {
+        for is_blocked in [false, true] {
+            let consent = PurposeDecision {
+                state: PurposeState::Consented.into(),
+                paused: is_blocked,
+                ..Default::default()
+            };
+            let person = SubjectStatus {
+                decisions: vec![consent],
+                erasure_deferred: is_blocked,
+                erasure_pending: !is_blocked,
+                ..Default::default()
+            };
+            let text = status(Language::En, &person).into_string();
+            let found = ["deferred", "paused", "restricted"].map(|word| text.contains(word));
+            assert_eq!(found, [true, is_blocked, is_blocked], "{text}");
+        }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use clap::ValueEnum;
-use eunoe_client::types::Timestamp;
+use eunoe_client::types::{PurposeDecision, SubjectStatus, Timestamp};
 use maud::{Html, html};
 
 use crate::page::html::inline;
@@ -67,6 +67,21 @@ impl Language {
                 (rest)
             }
         }
+    }
+
+    /// Words the state of a person's current decision about a purpose.
+    pub fn decision(self, decision: &PurposeDecision) -> &'static str {
+        match decision.paused {
+            true => self.text("consent_paused"),
+            false => self.text(decision.state().as_str_name()),
+        }
+    }
+
+    /// Words a person's deferred erasure, if they have one.
+    pub fn deferral(self, status: &SubjectStatus) -> Option<Html> {
+        (status.erasure_deferred || status.erasure_pending).then(|| {
+            html! { (self.text("erased_later")) @if status.erasure_deferred { " " (self.text("restricted_meanwhile")) } }
+        })
     }
 
     /// Names the role of a reader in words that a data subject knows.
