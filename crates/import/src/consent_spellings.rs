@@ -5,13 +5,24 @@ use std::collections::{BTreeSet, HashMap};
 
 use eunoe_cli_common::failure::Failure;
 use eunoe_client::Client;
-use eunoe_client::types::{FindSubjectsRequest, ImportedDecision, ListConsentsRequest, PurposeState};
+use eunoe_client::types::{
+    FindSubjectsRequest, ImportedDecision, ListConsentsRequest, PurposeState, ReferenceRule,
+};
 use eunoe_types::reference;
 
 use crate::formats::decisions::Line;
 
 /// The addresses of one search.
 const ADDRESSES_MAX: usize = 25_000;
+
+/// Returns the spelling under which a tenant stores a reference.
+pub(crate) fn stored_form(subject: &str, rule: ReferenceRule) -> String {
+    match rule {
+        ReferenceRule::Unspecified | ReferenceRule::Exact => subject.to_owned(),
+        ReferenceRule::Canonical => reference::canonical(subject),
+        ReferenceRule::CaseFolded => reference::folded(subject),
+    }
+}
 
 /// Returns the other spellings that the cluster has of the lines' addresses, by their folded form.
 async fn stored_spellings(
@@ -64,13 +75,18 @@ async fn stored_withdrawal(
 
 /// Returns a copy of each withdrawal or objection of the file for each other spelling in the cluster, and one of each
 /// withdrawal in the cluster for each other spelling that consents in the file.
-pub(crate) async fn copies(client: &Client, lines: &[&Line]) -> Result<Vec<Line>, Failure> {
+pub(crate) async fn copies(
+    client: &Client,
+    lines: &[&Line],
+    rule: ReferenceRule,
+) -> Result<Vec<Line>, Failure> {
     let stored = stored_spellings(client, lines).await?;
     let mut copies = Vec::new();
     for line in lines {
         let own = &line.decision;
         let spellings = stored.get(&reference::folded(&own.subject)).into_iter().flatten();
-        for spelling in spellings.filter(|it| **it != reference::canonical(&own.subject)) {
+        for spelling in spellings.filter(|it| **it != own.subject && **it != stored_form(&own.subject, rule))
+        {
             let copy = match own.state() == PurposeState::Consented {
                 true => stored_withdrawal(client, own, spelling).await?,
                 false => Some(ImportedDecision {

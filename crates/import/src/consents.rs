@@ -214,12 +214,7 @@ fn last_words<'a>(lines: &[&'a Line], rule: ReferenceRule) -> Result<Vec<&'a Lin
     let mut last_words = Vec::new();
     for line in lines {
         let ImportedDecision { subject, purpose, .. } = &line.decision;
-        let person = match rule {
-            ReferenceRule::Unspecified | ReferenceRule::Exact => subject.clone(),
-            ReferenceRule::Canonical => reference::canonical(subject),
-            ReferenceRule::CaseFolded => reference::folded(subject),
-        };
-        if !decided.insert((person, purpose)) {
+        if !decided.insert((consent_spellings::stored_form(subject, rule), purpose)) {
             continue;
         }
         let matter = (reference::folded(subject), purpose);
@@ -273,7 +268,7 @@ pub async fn run(global: &Global, arguments: ConsentImportArgs) -> Result<(), Fa
     );
     let policy = sender.client.get_processing_policy(Default::default()).await?;
     let erased = (file.lines.len() - kept.len()) as u64;
-    let copies = consent_spellings::copies(&sender.client, &kept).await?;
+    let copies = consent_spellings::copies(&sender.client, &kept, policy.reference_rule()).await?;
     kept.extend(&copies);
     kept.sort_by_key(|line| line.order());
     let mut counts = Counts {

@@ -81,7 +81,13 @@ impl RequestService {
         };
         let next_page_token = match request.in_messages {
             _ if !addresses.is_empty() => {
-                as_scan(Box::pin(self.scan_spellings(&mut lookup, addresses, token))).await?
+                as_scan(Box::pin(self.scan_spellings(
+                    tenant_id,
+                    &mut lookup,
+                    addresses,
+                    token,
+                )))
+                .await?
             }
             true => as_scan(Box::pin(self.scan_messages(&mut lookup, token))).await?,
             false => as_scan(Box::pin(self.scan_attributes(&mut lookup, token))).await?,

@@ -1,5 +1,5 @@
 //! Finds the people whose reference is an e-mail address in another letter case. A key is stored under a MAC of its
-//! exact reference, so this has to read the reference of every person.
+//! exact reference, so this looks up the lower case, and has to read the reference of every person for the rest.
 
 use std::collections::{HashMap, HashSet};
 
@@ -8,7 +8,7 @@ use eunoe_chat::wire::bounded;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control;
 use eunoe_proto::rights::FoundSubject;
-use eunoe_types::{KeyKind, Kid, limits, reference};
+use eunoe_types::{KeyKind, Kid, TenantId, limits, reference};
 use futures::future::try_join_all;
 
 use super::RequestService;
@@ -37,10 +37,19 @@ fn by_folded(addresses: &[String]) -> ApiResult<HashMap<String, HashSet<&str>>> 
     Ok(spellings)
 }
 
+fn found(subject: String) -> FoundSubject {
+    FoundSubject {
+        subject,
+        by_reference: true,
+        ..FoundSubject::default()
+    }
+}
+
 impl RequestService {
     /// Compares the references of a page of people, and returns the token of the next page.
     pub(super) async fn scan_spellings(
         &self,
+        tenant_id: &TenantId,
         lookup: &mut Lookup,
         addresses: &[String],
         token: &str,
@@ -51,6 +60,17 @@ impl RequestService {
         let groups = &self.context.groups;
         let tenant = lookup.question.tenant;
         self.context.barrier_of_all().await?;
+        let is_other = |subject: &str| {
+            let given = spellings.get(&reference::folded(subject));
+            given.is_some_and(|given| given.iter().any(|it| *it != subject))
+        };
+        if after.is_none() {
+            let keys = self.context.known_tenant(tenant_id).await?;
+            for lower in spellings.keys().filter(|it| is_other(it)) {
+                let kid = self.gate.current_key(&keys, lower)?;
+                lookup.found.extend(kid.map(|kid| (kid, found(lower.clone()))));
+            }
+        }
         loop {
             let page = groups
                 .control()
@@ -68,14 +88,8 @@ impl RequestService {
                 .iter()
                 .map(|kid| reference_of(&self.context, &self.ledger, *kid));
             for (kid, subject) in people.iter().zip(try_join_all(reads).await?) {
-                let given = spellings.get(&reference::folded(&subject));
-                if given.is_some_and(|given| given.iter().any(|it| *it != subject)) {
-                    let found = FoundSubject {
-                        subject,
-                        by_reference: true,
-                        ..FoundSubject::default()
-                    };
-                    lookup.found.insert(*kid, found);
+                if is_other(&subject) {
+                    lookup.found.insert(*kid, found(subject));
                 }
             }
             if lookup.compared >= BUDGET || lookup.found.len() >= PEOPLE {

@@ -106,14 +106,16 @@ impl Member {
         }
     }
 
-    /// Returns the status to store. It has the reference only while another key of that name would be bound by it.
+    /// Returns the status to store. It has the reference only while another key of that name would be bound by it, or
+    /// while a withdrawal for an e-mail address in lower case could not find it otherwise.
     fn to_store(&self) -> Status {
         let mut status = self.status.clone();
         let binds = permit::withholds_any(&status)
             || !status.person.is_empty()
             || !status.visitors.is_empty()
             || !status.review_case_id.is_empty();
-        status.reference = if binds {
+        let is_cased_address = self.reference.contains('@') && self.reference.chars().any(char::is_uppercase);
+        status.reference = if binds || is_cased_address {
             self.reference.clone()
         } else {
             String::new()
