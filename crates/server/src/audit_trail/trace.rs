@@ -52,6 +52,8 @@ struct Found {
     /// The hash of a read's filters.
     filters: [u8; 32],
     has_removed: bool,
+    /// Why the erasure that a response returns is deferred.
+    deferral: &'static str,
     /// Set once the request is decoded.
     call: Option<Call>,
     ending: Ending,
@@ -314,6 +316,13 @@ pub(crate) fn note_erasure(id: ErasureId) {
     }
 }
 
+/// Notes why the erasure that a call returns is deferred, because its success would otherwise mean a fence.
+pub(crate) fn note_deferral(why: &ApiError) {
+    if let Some(trace) = current() {
+        trace.found().deferral = why.reason;
+    }
+}
+
 /// Notes the backup sets that a call has written. Its stream of responses does not pass the trace.
 pub(crate) fn note_backup_sets(names: &[String]) {
     let Some((trace, first)) = current().zip(names.first()) else {
@@ -399,7 +408,7 @@ pub(crate) fn note_response(encode: &dyn Fn() -> Option<Vec<u8>>) {
         found.ending = (AuditOutcome::Unspecified, STREAMING);
         return;
     };
-    found.ending = (AuditOutcome::Success, "");
+    found.ending = (AuditOutcome::Success, found.deferral);
     let Ok(response) = DynamicMessage::decode(call.method.output(), &encoded[..]) else {
         return;
     };

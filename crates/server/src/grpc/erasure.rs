@@ -78,10 +78,13 @@ impl Erasures {
         })?;
         Ok(proto::RequestErasureResponse {
             erasure: Some(erasure(requested.view)),
-            deferral: requested.deferral.map(|why| proto::Deferral {
-                reason: why.reason.to_owned(),
-                message: why.message.to_string(),
-            }),
+            deferral: requested
+                .deferral
+                .inspect(trace::note_deferral)
+                .map(|why| proto::Deferral {
+                    reason: why.reason.to_owned(),
+                    message: why.message.to_string(),
+                }),
             created: requested.created,
             ticket: requested
                 .ticket
