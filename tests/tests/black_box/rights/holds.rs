@@ -42,10 +42,11 @@ async fn release(tenant: &Scenario<'_>, hold: &str) {
     tenant.run(&format!("hold release {hold}")).await;
 }
 
-/// Returns the kinds of the tenant's erasures, newest first.
+/// Returns the kinds of the tenant's erasures that are not deferred, newest first.
 async fn erasures(tenant: &Scenario<'_>) -> Vec<String> {
     let listed = tenant.run("erasure list").await;
-    listed.iter().map(|erasure| string(erasure, "kind")).collect()
+    let started = listed.iter().filter(|erasure| erasure["deferred"] != true);
+    started.map(|erasure| string(erasure, "kind")).collect()
 }
 
 async fn a_due_review_is_counted_and_ends_no_hold(tenant: &Scenario<'_>) {

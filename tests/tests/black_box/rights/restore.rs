@@ -199,7 +199,11 @@ async fn nothing_is_removed_until_the_restore_is_confirmed() {
         plain.run(&show).await["purged_at_ms"].is_u64()
     })
     .await;
-    assert!(tenant.lines("erasure list").await.is_empty());
+    let listed = tenant.lines("erasure list").await;
+    assert_eq!(
+        Vec::from_iter(listed.iter().map(|it| &it["deferred"])),
+        [true, true]
+    );
     let deferred = tenant.lines("hold deferred").await;
     assert_eq!(
         Vec::from_iter(deferred.iter().map(|it| &it["awaits_confirmation"])),

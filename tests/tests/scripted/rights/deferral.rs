@@ -121,7 +121,7 @@ fn a_deferred_erasure_is_shown_and_watched_and_its_ticket_opens_its_receipt() {
         )
         .await;
         assert!(std::fs::exists(format!("{ticket}.1")).unwrap());
-        let listed = shop.run("erasure list").await;
+        let listed = shop.lines("erasure list").await.remove(0);
         assert_eq!(
             json!([listed["status"], listed["deferred"]]),
             json!(["REQUESTED", true])

@@ -77,8 +77,8 @@ fn tickets_keep_linked_visitors_out_of_an_import() {
         shop.run(&format!("hold release {hold}")).await;
         let token = shop.token("subject", "anna").await;
         let show = format!("erasure show {deferred} {token} --ticket wait-tickets/{deferred}.eunoe-ticket");
-        until_true("the ticket opens the erasure", async || {
-            shop.output(&show).await.status.success()
+        until_true("the erasure that the ticket opens has started", async || {
+            shop.run(&show).await["fenced_at_ms"].is_number()
         })
         .await;
 
