@@ -92,6 +92,9 @@ impl ErasureService {
     /// Returns an erasure of the tenant that has this name now.
     async fn own_erasure_row(&self, tenant: &TenantId, id: &ErasureId) -> ApiResult<ErasureRow> {
         let tenant = self.context.known_tenant(tenant).await?.key().kid();
+        if self.context.erasure_row(id)?.is_none() {
+            Box::pin(self.rights.settle_deferrals(tenant, Some(id))).await?;
+        }
         let erasure = self.context.erasure_row(id)?;
         erasure
             .filter(|row| row.tenant == tenant)

@@ -173,8 +173,16 @@ impl MoveService {
         let header = Header::parse(request.header, caller)?;
         self.context.quota.take(tenant, 1)?;
         let finished = retry_conflicts(|| self.try_finish(tenant, &header)).await?;
-        let spread = self.context.propagate_fences().await;
-        spread.map_err(ApiError::after_the_effect)?;
+        let spread = async {
+            self.context.propagate_fences().await?;
+            let rights = &self.erasure.rights;
+            if finished && rights.can_defer()? {
+                let tenant = self.context.known_tenant(tenant).await?.key().kid();
+                Box::pin(rights.settle_deferrals(tenant, None)).await?;
+            }
+            ApiResult::Ok(())
+        };
+        spread.await.map_err(ApiError::after_the_effect)?;
         Ok(FinishMoveResponse { finished })
     }
 

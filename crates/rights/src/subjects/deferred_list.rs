@@ -10,7 +10,7 @@ use eunoe_proto::record::Job;
 use eunoe_proto::rights::{
     Cleanup, DeferredErasure, ListDeferredErasuresRequest, ListDeferredErasuresResponse,
 };
-use eunoe_types::{Fault, Kid, TenantId};
+use eunoe_types::{ErasureId, Fault, Kid, TenantId};
 
 use super::RightsService;
 use super::tickets::openings_of;
@@ -48,6 +48,16 @@ impl RightsService {
             }
             after = last;
         }
+    }
+
+    /// Makes rows of the deferred erasures that a tenant's jobs still carry, so that calls find them by their ids.
+    pub(crate) async fn settle_deferrals(&self, tenant: Kid, only: Option<&ErasureId>) -> ApiResult<()> {
+        for Deferral { request, .. } in self.deferrals(tenant, None, usize::MAX)? {
+            if only.is_none_or(|id| *id == request.id) {
+                self.settled_deferral(tenant, request.target).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns the number of a tenant's deferred erasures that only a DPO's decision keeps from starting.
