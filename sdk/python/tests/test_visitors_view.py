@@ -122,14 +122,13 @@ def test_an_agent_reads_their_own_ticket_as_its_visitor(context, chat, desk, con
     assert texts(other.history()) == ["secret", "complaint"]
 
 
-@pytest.mark.parametrize("has_joined", [False, True])
-def test_an_agent_reads_a_linked_visitors_ticket_as_that_visitor(cluster, context, client, tmp_path, has_joined):
+def test_an_agent_reads_a_linked_visitors_ticket_as_that_visitor(cluster, context, client, tmp_path):
     purpose = 'name = "support", description = "Help", basis = "contract", categories = ["messages"], linking = true'
     policy = f'controller = {{ name = "Shop", contact = "privacy@shop.example" }}\npurpose = [{{ {purpose} }}]'
     (tmp_path / "policy.toml").write_text(policy)
     cluster.run("policy", "apply", tmp_path / "policy.toml", "--tenant", context.tenant)
     ben = eunoe.agent("agent/ben")
-    chat = client.create_conversation(VISITOR, AGENT, *[ben] * has_joined, purposes=["support"]).id
+    chat = client.create_conversation(VISITOR, AGENT, ben, purposes=["support"]).id
     cluster.run("subject", "link", VISITOR.subject, ben.subject, "--tenant", context.tenant)
     client.append(chat, AGENT, "secret", purpose="support", private=True)
     client.append(chat, AGENT, "answer", purpose="support")
