@@ -39,8 +39,8 @@ pub(super) fn write(
     Ok(Ok(Reply::Done))
 }
 
-/// Applies a command of a tenant that is not in use. While its erasure may be cancelled, it takes the jobs and the deferrals
-/// that must follow a cancellation, and nothing else.
+/// Applies a command of a tenant that is not in use. While its erasure may be cancelled, it takes the jobs and the
+/// deferrals that must follow a cancellation, and nothing else.
 pub(super) fn write_under_fence(
     txn: &mut Txn<'_>,
     at: LogPosition,
