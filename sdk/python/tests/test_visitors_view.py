@@ -136,6 +136,13 @@ def test_an_agent_reads_a_linked_visitors_ticket_as_that_visitor(cluster, contex
     assert own.send("thanks")["seq"] == 2
     assert numbered(own.history()) == [(1, "answer"), (2, "thanks")]
 
+    # A link grants no access, so until the agent takes part they get neither view.
+    without_ben = client.create_conversation(VISITOR, AGENT, purposes=["support"]).id
+    with pytest.raises(errors.NotFoundError) as refusal:
+        client.conversation(id=without_ben, purpose="support", author=ben)
+    assert refusal.value.reason == "VISITOR_WITHOUT_ACCESS"
+    assert client.conversation(id=without_ben, purpose="support", author=eunoe.agent("agent/eva")).id == without_ben
+
 
 def test_a_search_as_the_visitor_has_no_note(client, chat, desk):
     desk.send("kite secret", private=True)

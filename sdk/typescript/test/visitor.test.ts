@@ -110,6 +110,13 @@ test("nobody but a participant can be the visitor", async () => {
   }
 });
 
+test("an agent who was removed from their own ticket does not get its notes", async () => {
+  const { id } = (await meet("staff/2")).chat;
+  await platform.desk.removeParticipant({ conversation: sdk.byId(id), purpose, subject: "staff/2" });
+  const error = await failure(platform.conversation({ purpose, id, author: sdk.agent("staff/2") }));
+  assert.deepEqual([error.code, error.reason], ["NOT_FOUND", "VISITOR_WITHOUT_ACCESS"]);
+});
+
 test("an agent reads their own ticket as its visitor", async () => {
   const { id } = (await meet("staff/1")).chat;
   const token = await connect({ role: "agent", subject: "staff/1" });

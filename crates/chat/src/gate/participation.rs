@@ -77,6 +77,26 @@ impl PolicyGate {
         Ok(found)
     }
 
+    /// Whether any key of a person is or was a conversation's visitor.
+    pub(crate) async fn is_visitor_under_any_key(
+        &self,
+        tenant: &Tenant,
+        reference: &str,
+        id: &ConversationId,
+    ) -> ApiResult<bool> {
+        for kid in self.resolve(tenant, reference, Reach::Linked)?.all() {
+            let own = places(self.context.groups.of(id), kid, &[*id]).await?;
+            if own
+                .iter()
+                .flatten()
+                .any(|it| it.row.kind == ParticipantKind::Visitor)
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Returns a reader's place in a conversation of its tenant, or `None` if it may not read it. Pass the
     /// barriers first.
     pub async fn viewer(

@@ -97,7 +97,10 @@ impl ChatService {
         name: &ConversationName,
         purpose: &str,
     ) -> ApiResult<ConversationView> {
-        let read = self.readable(tenant, &caller.reader()?, name, purpose).await?;
+        let read = match self.readable(tenant, &caller.reader()?, name, purpose).await {
+            Err(error) => return Err(self.explain_to_platform(tenant, caller, name, error).await?),
+            Ok(read) => read,
+        };
         let mut view = self.serve_view(tenant, caller, &read).await?;
         self.add_read_markers(&mut view, read.viewer()).await?;
         Ok(view)

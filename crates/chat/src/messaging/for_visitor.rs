@@ -4,9 +4,9 @@
 use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{MessageAt, ParticipantKind, Viewer};
-use eunoe_types::{ConversationId, ErrorCode, Seq, TenantId};
+use eunoe_types::{ConversationId, ErrorCode, Role, Seq, TenantId};
 
-use super::{Ack, ChatService, ConversationName, MessageInput, MessageName, MessageRef, Reader};
+use super::{Ack, Caller, ChatService, ConversationName, MessageInput, MessageName, MessageRef, Reader};
 use crate::storage::cache::conversation_not_found;
 use crate::storage::rejection::no_such_message;
 
@@ -33,6 +33,35 @@ impl ChatService {
         self.without_notes(ack, Viewer::SUBJECT)
             .await
             .map_err(ApiError::after_the_effect)
+    }
+
+    /// Returns the error for a failed read. A platform learns if the person for whom it reads is the conversation's
+    /// visitor without having access, so that it does not take them for staff and show them the notes.
+    pub(super) async fn explain_to_platform(
+        &self,
+        tenant: &TenantId,
+        caller: &Caller,
+        name: &ConversationName,
+        error: ApiError,
+    ) -> ApiResult<ApiError> {
+        let (Role::Platform, Some(person), ErrorCode::NotFound) =
+            (caller.role, &caller.as_visitor, error.code)
+        else {
+            return Ok(error);
+        };
+        let keys = self.context.known_tenant(tenant).await?;
+        let id = match self.conversations.resolve(&keys, name).await {
+            Err(unknown) if unknown.code == ErrorCode::NotFound => return Ok(error),
+            id => id?,
+        };
+        let message =
+            "the person is this conversation's visitor under a linked reference, or was removed from it";
+        Ok(
+            match self.gate.is_visitor_under_any_key(&keys, person, &id).await? {
+                true => ApiError::new(ErrorCode::NotFound, "VISITOR_WITHOUT_ACCESS", message),
+                false => error,
+            },
+        )
     }
 
     /// Finds a conversation, and what a reader is in it.

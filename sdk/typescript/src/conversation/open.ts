@@ -86,7 +86,11 @@ export async function findOwnTicket(
 ): Promise<pb.Conversation | undefined> {
   if (author === undefined || isVisitor(author)) return undefined;
   // Only the node knows who is one person, by another spelling or by a link.
-  return participants.some(isVisitor) ? findAsVisitor(client, id, purpose, author.subject, options) : undefined;
+  if (!participants.some(isVisitor)) return undefined;
+  const own = await findAsVisitor(client, id, purpose, author.subject, options);
+  if (!(own instanceof EunoeError)) return own;
+  if (own.reason === "VISITOR_WITHOUT_ACCESS") throw own;
+  return undefined;
 }
 
 /** A conversation that is left for the first message to create. */
@@ -175,26 +179,28 @@ async function create(opening: Opening, requestId: string | undefined): Promise<
   if (found.headSeq === 0n && found.participants.some(({ subject }) => subject === author.subject)) return found;
   // A creation that finds the conversation counts its private notes. And only the node knows who is one person.
   const own = await findAsVisitor(client, found.id, purpose, author.subject, options);
-  if (own) return own;
+  if (!(own instanceof EunoeError)) return own;
   // A platform that uses one ref for two visitors would otherwise show each the other's messages.
   const description = "the name or ref belongs to a conversation of another visitor, or of an erased one";
   throw new EunoeError({ code: "ALREADY_EXISTS", reason: "NAME_TAKEN", description });
 }
 
 /** Returns nothing unless the person takes part as a visitor. */
+/** Returns a conversation as a visitor sees it, or the error that says why it is not found for them. */
 async function findAsVisitor(
   client: Client,
   id: string,
   purpose: string,
   asVisitor: string,
   options: CallOptions | undefined,
-): Promise<pb.Conversation | undefined> {
+): Promise<pb.Conversation | EunoeError> {
   try {
     const request = { conversation: { ...byId(id), asVisitor }, purpose };
     return present((await client.chat.getConversation(request, options)).conversation);
   } catch (thrown) {
-    if (fromThrown(thrown).code !== "NOT_FOUND") throw thrown;
-    return undefined;
+    const error = fromThrown(thrown);
+    if (error.code !== "NOT_FOUND") throw thrown;
+    return error;
   }
 }
 

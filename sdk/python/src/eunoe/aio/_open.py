@@ -21,7 +21,9 @@ async def _as_visitor(
     try:
         name = types.ConversationName(id=found.id, as_visitor=author.subject)
         return await client.get_conversation(name, purpose=purpose)
-    except NotFoundError:
+    except NotFoundError as error:
+        if error.reason == "VISITOR_WITHOUT_ACCESS":
+            raise
         return None
 
 
