@@ -94,7 +94,7 @@ impl RequestService {
                 }
             }
             for id in self.readable_ids(Collection::Attribute, *kid).await? {
-                let name = id.splitn(2, |byte| *byte == 0).last().unwrap_or_default();
+                let name = id.rsplit(|byte| *byte == 0).next().unwrap_or_default();
                 names.insert(String::from_utf8_lossy(name).into_owned());
             }
             for collection in OWN_RECORDS {

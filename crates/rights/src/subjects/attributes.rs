@@ -8,16 +8,12 @@ use eunoe_chat::attribute_ids::attribute_id;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::gate::permit::{self, Involvement};
-use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::gate::subject::{Subject, TEXT_BYTES_MAX};
-use eunoe_chat::inventory::Value;
 use eunoe_chat::ledger::buffer::Object;
-use eunoe_chat::records::{Opened, retry_conflicts};
-use eunoe_chat::storage::journal::{Entry, Journal};
-use eunoe_chat::storage::keeping::{Keeping, Removal, Verdict};
-use eunoe_chat::storage::loss::Loss;
+use eunoe_chat::records::retry_conflicts;
+use eunoe_chat::storage::journal::Journal;
+use eunoe_chat::storage::keeping::Removal;
 use eunoe_chat::storage::reach::{Reach, Waiting};
-use eunoe_chat::storage::value_names::hash;
 use eunoe_chat::wire::{bounded, stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control;
@@ -30,6 +26,7 @@ use eunoe_types::{Bucket, Kid, TenantId, TimeMs, limits};
 
 use super::RightsService;
 use super::minimise::{is_form_text, minimise};
+use super::replacing::StoredAttributes;
 
 /// Maximum attributes per call.
 const ATTRIBUTES_MAX: usize = 32;
@@ -85,68 +82,6 @@ fn all_minimised(purpose: &Purpose, given: &[Attribute]) -> ApiResult<Vec<Attrib
         attributes.push(attribute.map_err(|error| error.within(&format!("attributes[{at}]")))?);
     }
     Ok(attributes)
-}
-
-/// Returns how the journal names a stored attribute.
-pub(super) fn loss_of(stored: &Opened<Attribute>) -> (u64, u64) {
-    (
-        hash(Value::Attribute, &stored.name.id),
-        stored_time(stored.value.time).0,
-    )
-}
-
-/// Asks whether the attributes of the key that owns the journal may be replaced.
-async fn verdict(journal: Journal<'_>, removal: Removal) -> ApiResult<Verdict> {
-    let any = RecordName::new(Collection::Attribute, journal.owner, []);
-    Keeping::of(journal.records, journal.tenant)
-        .record(&any, removal)
-        .await
-}
-
-/// Deletes the attributes with these names from the key that owns the journal, unless its restriction keeps them.
-async fn delete_attributes(
-    journal: Journal<'_>,
-    purpose: &str,
-    attributes: &[Attribute],
-    is_binding: bool,
-    removal: Removal,
-) -> ApiResult<()> {
-    let Ok(unkept) = verdict(journal, removal).await? else {
-        return Ok(());
-    };
-    let (lost, _) = replaced(journal, purpose, attributes).await?;
-    let ids = attributes.iter().map(|it| attribute_id(purpose, &it.name));
-    let names = ids.map(|id| RecordName::new(Collection::Attribute, journal.owner, id));
-    let writes = names
-        .map(|name| RecordWrite::delete(name, Expected::Any))
-        .collect();
-    Loss::commit_attributes(journal, &lost, is_binding, writes, unkept).await
-}
-
-/// Returns the stored attributes that new ones delete or change, and the latest time of any that is stored or lost.
-async fn replaced(
-    journal: Journal<'_>,
-    purpose: &str,
-    new: &[Attribute],
-) -> ApiResult<(Vec<(u64, u64)>, u64)> {
-    let prefix = Permitted::for_write(RecordName::new(
-        Collection::Attribute,
-        journal.owner,
-        attribute_id(purpose, ""),
-    ));
-    journal.records.barriers(&prefix).await?;
-    let page = journal
-        .records
-        .fetch_page_permitted::<Attribute>(&prefix, None, limits::PAGE_MAX);
-    let stored = page.await?.0;
-    let earlier = journal.losses(Entry::Attributes)?;
-    let times = stored.iter().map(|it| loss_of(it).1);
-    let latest = times
-        .chain(earlier.into_iter().flat_map(|it| it.value.last.into_values()))
-        .max();
-    let is_lost = |old: &Attribute| new.iter().any(|it| it.name == old.name && it.value != old.value);
-    let lost = stored.iter().filter(|it| is_lost(&it.value)).map(loss_of);
-    Ok((lost.collect(), latest.unwrap_or_default()))
 }
 
 /// Checked attributes of one purpose that are about to be stored.
@@ -217,20 +152,11 @@ impl RightsService {
         change: AttributeChange<'_>,
         caller: &Caller,
     ) -> ApiResult<Vec<Attribute>> {
-        let AttributeChange {
-            purpose,
-            mut attributes,
-            source,
-            removal,
-        } = change;
+        let AttributeChange { purpose, source, .. } = change;
         let keys = self.attribute_keys(subject, purpose).await?;
         self.ledger
             .note_attribute_change(subject, caller, &purpose.name, source)
             .await?;
-        // A wrong value must not return if it finds the person or leaves the cluster. Others, such as the current
-        // page, change too often to make a re-key due.
-        let is_binding = !purpose.recipients.is_empty()
-            || attributes.iter().any(|it| purpose.identifying.contains(&it.name));
         let records = self.context.records();
         let kid = subject.kid()?;
         let journal = |owner| Journal {
@@ -239,13 +165,12 @@ impl RightsService {
             owner,
         };
         let attempt = || async {
-            let unkept = verdict(journal(kid), removal).await?;
-            let unkept = unkept.map_err(|_| permit::Refusal::Restricted)?;
-            let (lost, latest) = replaced(journal(kid), &purpose.name, &attributes).await?;
+            let stored = StoredAttributes::read(journal(kid), &purpose.name).await?;
             // A restore recognises by its time that a value is older than a loss.
-            let time = Some(timestamp(stored_time(self.context.now()).max(TimeMs(latest + 1))));
+            let after = TimeMs(stored.latest_ms()? + 1);
+            let time = Some(timestamp(stored_time(self.context.now()).max(after)));
             let mut writes = Vec::new();
-            for attribute in &attributes {
+            for attribute in &change.attributes {
                 let name = RecordName::new(
                     Collection::Attribute,
                     kid,
@@ -266,8 +191,10 @@ impl RightsService {
                     .update_notifications(subject, purpose, &keys, source)
                     .await?,
             );
-            Loss::commit_attributes(journal(kid), &lost, is_binding, writes, unkept).await?;
-            Ok(time)
+            match self.replace_attributes(&stored, &change, writes).await? {
+                true => Ok(time),
+                false => Err(permit::Refusal::Restricted.into()),
+            }
         };
         let time = retry_conflicts(attempt).await?;
         // The person's other keys must not keep a value that this call replaces.
@@ -278,12 +205,21 @@ impl RightsService {
             .into_iter()
             .skip(1)
         {
-            retry_conflicts(|| {
-                delete_attributes(journal(other), &purpose.name, &attributes, is_binding, removal)
-            })
-            .await
-            .map_err(ApiError::after_the_effect)?;
+            let delete = || async {
+                let stored = StoredAttributes::read(journal(other), &purpose.name).await?;
+                let ids = change
+                    .attributes
+                    .iter()
+                    .map(|it| attribute_id(&purpose.name, &it.name));
+                let names = ids.map(|id| RecordName::new(Collection::Attribute, other, id));
+                let writes = Vec::from_iter(names.map(|name| RecordWrite::delete(name, Expected::Any)));
+                self.replace_attributes(&stored, &change, writes).await
+            };
+            retry_conflicts(delete)
+                .await
+                .map_err(ApiError::after_the_effect)?;
         }
+        let mut attributes = change.attributes;
         attributes.iter_mut().for_each(|attribute| attribute.time = time);
         attributes.retain(|attribute| !attribute.value.is_empty());
         Ok(attributes)

@@ -67,9 +67,13 @@ impl RightsService {
     ) -> ApiResult<()> {
         let records = self.context.records();
         let name = RecordName::new(Collection::Status, target.kid, []);
-        let Some(status) = records.get::<Status>(&name)?.map(|it| it.value) else {
+        let status = records
+            .get::<Status>(&name)?
+            .map(|it| it.value)
+            .unwrap_or_default();
+        if !records.groups.is_in_use(target.kid)? {
             return Ok(());
-        };
+        }
         let rules = self.gate.rules(target.tenant)?;
         let keeping = Keeping::of(records, target.tenant);
         let mut cleaning = Cleaning {

@@ -30,6 +30,7 @@ mod rectify_attribute;
 mod reinstate;
 mod reinstate_conversations;
 mod repeat;
+mod replacing;
 mod restore;
 mod restriction;
 mod review;

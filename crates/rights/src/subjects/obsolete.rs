@@ -1,12 +1,12 @@
 //! Deletes the records of purposes that have ended, in every collection that [declares](super::inventory) one.
 
-use eunoe_chat::attribute_ids::identifying_ids;
+use eunoe_chat::attribute_ids::{identifying_ids, is_replaced};
 use eunoe_chat::gate::permit;
 use eunoe_chat::gate::permit::Rules;
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::records::Records;
 use eunoe_chat::storage::journal::Journal;
-use eunoe_chat::storage::keeping::{Keeping, Kept};
+use eunoe_chat::storage::keeping::{Keeping, Kept, Removal};
 use eunoe_chat::storage::loss::Loss;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite, StoredRecord};
@@ -14,9 +14,9 @@ use eunoe_proto::record::{PurposeStatus, Status};
 use eunoe_proto::rights::AutomatedDecision;
 use eunoe_types::{Kid, limits};
 
-use super::attributes::loss_of;
 use super::ended_purposes::cause_of;
 use super::inventory::{self, NamedBy, Owner, Purpose};
+use super::replacing::loss_of;
 use crate::clearance::Cause;
 
 /// The records of one person, or of one of their conversations.
@@ -32,7 +32,8 @@ pub(super) struct Sweep<'a> {
     pub(super) ahead_of_erasure: Option<&'a Rules>,
 }
 
-/// Deletes an owner's records of ended purposes, and notes what keeps any. Returns the number of deleted attributes.
+/// Deletes an owner's records of ended purposes and their replaced attributes, and notes what keeps any. Returns the
+/// number of deleted attributes.
 pub(super) async fn delete_obsolete(
     keeping: Keeping<'_>,
     sweep: Sweep<'_>,
@@ -65,12 +66,13 @@ pub(super) async fn delete_obsolete(
             for (name, row) in page {
                 let ended = ended_purpose(records, sweep, named_by, &name, &row).await?;
                 let is_unneeded = |rules: &Rules| is_attribute && !identifying_ids(rules).contains(&name.id);
-                let cause = match ended {
-                    _ if sweep.ahead_of_erasure.is_some_and(is_unneeded) => Cause::AheadOfErasure,
-                    Some(entry) => cause_of(sweep.person, entry),
+                let removal = match ended {
+                    _ if sweep.ahead_of_erasure.is_some_and(is_unneeded) => Cause::AheadOfErasure.removal(),
+                    Some(entry) => cause_of(sweep.person, entry).removal(),
+                    None if is_attribute && is_replaced(&name.id) => Removal::ByController,
                     None => continue,
                 };
-                match keeping.record(&name, cause.removal()).await? {
+                match keeping.record(&name, removal).await? {
                     Ok(proof) => unkept = Some(proof),
                     Err(keeper) => {
                         kept.note(keeper);
@@ -81,7 +83,7 @@ pub(super) async fn delete_obsolete(
                     name.clone(),
                     Expected::Version(row.sealed.version),
                 ));
-                // A restore derives from the status what is obsolete, but not what went ahead of an erasure.
+                // A restore derives from the status what is obsolete, but not the other causes.
                 if ended.is_none() {
                     let stored = records.open_permitted(&Permitted::for_write(name), row)?;
                     lost.extend(stored.as_ref().map(loss_of));

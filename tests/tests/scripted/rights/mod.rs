@@ -13,6 +13,7 @@ mod events;
 mod export;
 mod finding;
 mod gate;
+mod held_attributes;
 mod identity;
 mod keeping;
 mod linking;

@@ -52,14 +52,15 @@ impl<'a> Keeping<'a> {
             let owners = self.conversation(ConversationId(kid.0)).await?;
             return owners.all_under(kid, removal).await;
         }
-        let is_held = self.is_pinned(kid)? && !sabotage::is(Sabotage::IgnoredPin);
         let person = match key.and_then(|key| key.parent) {
             _ if !is(KeyKind::Subject) => None,
             // It is a purpose key.
             Some(parent) if parent != self.tenant => Some(parent),
             Some(_) | None => Some(kid),
         };
-        let verdict = self.decide(is_held, person, removal)?;
+        // A purpose key also encrypts its person's attributes, for which no hold pins it.
+        let is_held = self.is_pinned(kid)? || person.map_or(Ok(false), |it| self.is_held_person(it))?;
+        let verdict = self.decide(is_held && !sabotage::is(Sabotage::IgnoredPin), person, removal)?;
         if verdict.is_err() || !self.may_be_restricted(removal)? {
             return Ok(verdict);
         }
@@ -101,9 +102,10 @@ impl<'a> Keeping<'a> {
 
         let owner = name.owner;
         match name.collection {
-            // No hold keeps attributes. The reference is what names the person of an attribute.
-            C::Attribute | C::Reference => self.decide(false, Some(owner), removal),
-            C::AutomatedDecision => self.decide(self.is_held_person(owner)?, Some(owner), removal),
+            // The reference is what names the person of an attribute.
+            C::Attribute | C::Reference | C::AutomatedDecision => {
+                self.decide(self.is_held_person(owner)?, Some(owner), removal)
+            }
             C::Access => self.decide(Box::pin(self.is_access_to_held_data(name)).await?, None, removal),
             C::Details | C::ReadMarker => {
                 let owners = Box::pin(self.conversation(ConversationId(owner.0))).await?;

@@ -1,5 +1,6 @@
 //! Exports a person's records.
 
+use eunoe_chat::attribute_ids::is_replaced;
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::records::Opened;
 use eunoe_cluster::api_error::ApiResult;
@@ -19,9 +20,9 @@ impl Export {
         self.send_all(Collection::Decision, |it| Ok(Some(Item::Decision(it.value))))
             .await?;
         let attribute = |it: Opened<Attribute>| {
-            Ok(self
-                .covers(&it.value.purpose)
-                .then_some(Item::Attribute(it.value)))
+            // Another controller could take a replaced value for the current one.
+            let is_sent = self.covers(&it.value.purpose) && !(self.is_portable && is_replaced(&it.name.id));
+            Ok(is_sent.then_some(Item::Attribute(it.value)))
         };
         self.send_all(Collection::Attribute, attribute).await?;
         if self.is_portable {

@@ -1,5 +1,5 @@
 //! Removes the titles, labels, fields and attributes that were lost after the restored data. Any newer value is lost
-//! with the restore. No legal hold keeps them, because they were gone when it was placed.
+//! with the restore. No legal hold keeps them, because they were gone when it was placed, or its copy is newer.
 
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::storage::journal::{Entry, Journal};
@@ -15,8 +15,8 @@ use eunoe_types::{TenantId, limits};
 use crate::notifier::item::update_name;
 use crate::stored::fence_of;
 use crate::subjects::RightsService;
-use crate::subjects::attributes::loss_of;
 use crate::subjects::reinstate::reinstatement_of;
+use crate::subjects::replacing::loss_of;
 
 /// Removes the stale values of a person or a conversation, and returns their number. A fenced key opens neither
 /// them nor the entry, so they are left to the cancellation of its erasure.
