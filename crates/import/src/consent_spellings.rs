@@ -24,23 +24,35 @@ pub(crate) fn stored_form(subject: &str, rule: ReferenceRule) -> String {
     }
 }
 
-/// Returns the other spellings that the cluster has of the lines' addresses, by their folded form.
-async fn stored_spellings(
-    client: &Client,
-    lines: &[&Line],
-) -> Result<HashMap<String, BTreeSet<String>>, Failure> {
+/// What the cluster has of some addresses.
+#[derive(Default)]
+pub(crate) struct StoredSpellings {
+    /// The other spellings, by their folded form.
+    others: HashMap<String, BTreeSet<String>>,
+    /// The people with a consent who might have such a spelling, because an earlier release stored no reference.
+    pub(crate) unnamed: u64,
+}
+
+/// Searches the cluster for the lines' addresses.
+pub(crate) async fn stored_spellings(client: &Client, lines: &[&Line]) -> Result<StoredSpellings, Failure> {
     let subjects = lines.iter().map(|line| &line.decision.subject);
     let addresses = BTreeSet::from_iter(subjects.filter(|it| it.contains('@')).cloned());
-    let mut stored = HashMap::<_, BTreeSet<_>>::new();
+    let mut stored = StoredSpellings::default();
     for addresses in Vec::from_iter(addresses).chunks(ADDRESSES_MAX) {
         let mut request = FindSubjectsRequest {
             addresses: addresses.to_vec(),
             ..Default::default()
         };
+        // Each search counts them all.
+        stored.unnamed = 0;
         loop {
             let page = client.find_subjects(request.clone()).await?;
+            stored.unnamed += page.unnamed;
             for found in page.subjects {
-                let spellings = stored.entry(reference::folded(&found.subject)).or_default();
+                let spellings = stored
+                    .others
+                    .entry(reference::folded(&found.subject))
+                    .or_default();
                 spellings.insert(found.subject);
             }
             if page.next_page_token.is_empty() {
@@ -78,13 +90,17 @@ async fn stored_withdrawal(
 pub(crate) async fn copies(
     client: &Client,
     lines: &[&Line],
+    stored: &StoredSpellings,
     rule: ReferenceRule,
 ) -> Result<Vec<Line>, Failure> {
-    let stored = stored_spellings(client, lines).await?;
     let mut copies = Vec::new();
     for line in lines {
         let own = &line.decision;
-        let spellings = stored.get(&reference::folded(&own.subject)).into_iter().flatten();
+        let spellings = stored
+            .others
+            .get(&reference::folded(&own.subject))
+            .into_iter()
+            .flatten();
         for spelling in spellings.filter(|it| **it != own.subject && **it != stored_form(&own.subject, rule))
         {
             let copy = match own.state() == PurposeState::Consented {

@@ -42,6 +42,9 @@ pub struct ConsentImportArgs {
     /// be repeated
     #[arg(long, value_name = "PATH")]
     erased: Vec<PathBuf>,
+    /// Succeed although a withdrawal may miss a consent that a release before 0.5.0 stored without its address
+    #[arg(long)]
+    accept_unnamed: bool,
     /// Check the file against the tenant's policy, show what it would remove, and store nothing
     #[arg(long)]
     dry_run: bool,
@@ -187,6 +190,23 @@ impl Sender {
         Ok(removals)
     }
 
+    /// Fails if a withdrawal may have missed its address in another letter case. It comes last, because an import stores
+    /// the addresses of the people whom it names.
+    async fn check_all_reached(&self, mut lines: Vec<&Line>) -> Result<(), Failure> {
+        lines.retain(|line| line.decision.state() != PurposeState::Consented);
+        match consent_spellings::stored_spellings(&self.client, &lines)
+            .await?
+            .unnamed
+        {
+            0 => Ok(()),
+            unnamed => Err(Failure::local(format!(
+                "a release before 0.5.0 stored {} without an address, which a withdrawal reaches only in the exact \
+                 letter case: import their file again, or pass --accept-unnamed",
+                output::counted(unnamed, "consent")
+            ))),
+        }
+    }
+
     /// Stops at the first failure. Each person's lines start with the newest, so no superseded consent is in force then.
     async fn import(&self, lines: &[&Line], counts: &mut Counts) -> Result<(), Failure> {
         let bar = output::spinner();
@@ -268,7 +288,8 @@ pub async fn run(global: &Global, arguments: ConsentImportArgs) -> Result<(), Fa
     );
     let policy = sender.client.get_processing_policy(Default::default()).await?;
     let erased = (file.lines.len() - kept.len()) as u64;
-    let copies = consent_spellings::copies(&sender.client, &kept, policy.reference_rule()).await?;
+    let stored = consent_spellings::stored_spellings(&sender.client, &kept).await?;
+    let copies = consent_spellings::copies(&sender.client, &kept, &stored, policy.reference_rule()).await?;
     kept.extend(&copies);
     kept.sort_by_key(|line| line.order());
     let mut counts = Counts {
@@ -289,5 +310,9 @@ pub async fn run(global: &Global, arguments: ConsentImportArgs) -> Result<(), Fa
         let warning = "some people are being erased; if such an erasure is cancelled, import the file again";
         output::warn(global.output, warning);
     }
-    imported
+    imported?;
+    match stored.unnamed == 0 || arguments.accept_unnamed {
+        true => Ok(()),
+        false => sender.check_all_reached(kept).await,
+    }
 }

@@ -44,6 +44,8 @@ pub(super) struct Lookup {
     pub(super) found: Found,
     /// The number of messages or attributes that were compared.
     pub(super) compared: u64,
+    /// The number of people with a consent whose address could not be compared.
+    pub(super) unnamed: u64,
 }
 
 impl RequestService {
@@ -78,6 +80,7 @@ impl RequestService {
             },
             found: Found::new(),
             compared: 0,
+            unnamed: 0,
         };
         let next_page_token = match request.in_messages {
             _ if !addresses.is_empty() => {
@@ -93,7 +96,6 @@ impl RequestService {
             false => as_scan(Box::pin(self.scan_attributes(&mut lookup, token))).await?,
         };
         let mut found = lookup.found;
-        let compared = lookup.compared;
         if !request.in_messages && addresses.is_empty() && request.page_token.is_empty() {
             self.find_reference(tenant_id, &request.query, &mut found).await?;
         }
@@ -123,7 +125,8 @@ impl RequestService {
             subjects,
             next_page_token,
             waiting_erasures: self.waiting_erasures(tenant)?,
-            compared,
+            compared: lookup.compared,
+            unnamed: lookup.unnamed,
         })
     }
 

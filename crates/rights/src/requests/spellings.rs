@@ -3,11 +3,14 @@
 
 use std::collections::{HashMap, HashSet};
 
+use eunoe_chat::gate::permit;
 use eunoe_chat::page_token::{decode_cursor, encode_cursor};
 use eunoe_chat::wire::bounded;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control;
-use eunoe_proto::rights::FoundSubject;
+use eunoe_core::record::{Collection, RecordName};
+use eunoe_proto::record::Status;
+use eunoe_proto::rights::{FoundSubject, PurposeState};
 use eunoe_types::{KeyKind, Kid, TenantId, limits, reference};
 use futures::future::try_join_all;
 
@@ -46,6 +49,15 @@ fn found(subject: String) -> FoundSubject {
 }
 
 impl RequestService {
+    /// Whether a person without a stored reference has a consent from a release that kept no address with it.
+    fn may_have_cased_consent(&self, kid: Kid) -> ApiResult<bool> {
+        let name = RecordName::new(Collection::Status, kid, []);
+        let stored = self.context.records().get::<Status>(&name)?;
+        let status = stored.map(|it| it.value).unwrap_or_default();
+        let mut states = status.purposes.iter().map(permit::state);
+        Ok(!status.keeps_address && states.any(|it| it == PurposeState::Consented))
+    }
+
     /// Compares the references of a page of people, and returns the token of the next page.
     pub(super) async fn scan_spellings(
         &self,
@@ -88,7 +100,9 @@ impl RequestService {
                 .iter()
                 .map(|kid| reference_of(&self.context, &self.ledger, *kid));
             for (kid, subject) in people.iter().zip(try_join_all(reads).await?) {
-                if is_other(&subject) {
+                if subject.is_empty() {
+                    lookup.unnamed += u64::from(self.may_have_cased_consent(*kid)?);
+                } else if is_other(&subject) {
                     lookup.found.insert(*kid, found(subject));
                 }
             }

@@ -115,6 +115,7 @@ impl Member {
             || !status.visitors.is_empty()
             || !status.review_case_id.is_empty();
         let is_cased_address = self.reference.contains('@') && self.reference.chars().any(char::is_uppercase);
+        status.keeps_address |= !self.reference.is_empty();
         status.reference = if binds || is_cased_address {
             self.reference.clone()
         } else {
@@ -154,6 +155,8 @@ impl Family {
             .filter(|it| Some(it.kid) == subject.current_key() && !subject.reference.is_empty())
         {
             member.reference.clone_from(&subject.reference);
+            // The next commit then stores the address of someone whom an earlier release left unnamed.
+            member.status.keeps_address |= !member.status.purposes.is_empty();
         }
     }
 

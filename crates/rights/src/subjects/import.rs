@@ -142,6 +142,10 @@ impl Import<'_> {
             .decision_name(self.tenant, subject.kid()?, decision)
             .await?;
         records.barriers(&name).await?;
+        if family.is_changed() {
+            // The status learns its person's address.
+            rights.commit(family, false).await?;
+        }
         if records.fetch::<PurposeDecision>(&name).await?.is_some() {
             return Ok(ImportOutcome::AlreadyStored);
         }

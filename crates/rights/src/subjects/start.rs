@@ -255,11 +255,13 @@ impl RightsService {
         let Some(kid) = keys.principal else {
             return Ok(None);
         };
-        let subject = Subject::of_key(tenant_id, tenant, kid);
+        let mut subject = Subject::of_key(tenant_id, tenant, kid);
+        creation.visitor().clone_into(&mut subject.reference);
         let mut family = self.family(tenant, &[kid])?;
         if family.first().status != Status::default() {
             return Ok(None);
         }
+        family.name(&subject);
         for decision in &choice.decisions {
             self.note_decision(&subject, caller, &family, decision).await?;
             family.decide(decision);

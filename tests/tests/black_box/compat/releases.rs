@@ -64,6 +64,7 @@ release! {
     deferred::deferred_erasures_complete_with_their_tickets,
     floor::data_opens_with_a_node_missing,
     growth::one_group_splits_into_nine_with_a_node_down,
+    imported::a_withdrawal_reports_the_consents_without_an_address,
     imported::imported_consents_and_the_brake_open,
     records::records_open_whole,
     requests::requests_and_split_groups_open,

@@ -101,6 +101,12 @@ impl Creation {
         found.id.is_none() && !found.is_own_principal && found.kids.get(found.first) == Some(&None)
     }
 
+    /// The reference of its first visitor, spelled as it is stored.
+    pub fn visitor(&self) -> &str {
+        let first = self.new.first_visitor();
+        first.map_or("", |at| &self.new.participants[at].subject)
+    }
+
     /// Whether its name is known to have no key, not even a fenced one.
     pub fn has_unused_name(&self) -> bool {
         self.found.unused.is_some()

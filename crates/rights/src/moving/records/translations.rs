@@ -80,6 +80,7 @@ pub(super) fn status(record: Record) -> ApiResult<()> {
         reference: _,
         linked_objections: _,
         linked_review_case_ids: _,
+        keeps_address: _,
     } = &mut status;
     record.optional_key(person)?;
     record.keys(visitors)?;
