@@ -226,6 +226,13 @@ impl CallContext {
         self.current_tenant(tenant).await
     }
 
+    /// Like [`Self::start_call`], for a call that must not be lost while the tenant's erasure can be cancelled.
+    pub async fn start_call_despite_fence(&self, tenant: &TenantId) -> ApiResult<Kid> {
+        self.quota.take(tenant, 1)?;
+        self.keys.barrier().await?;
+        Ok(self.known_tenant(tenant).await?.key().kid())
+    }
+
     async fn current_tenant(&self, tenant: &TenantId) -> ApiResult<Kid> {
         self.keys.barrier().await?;
         let kid = self.tenant_despite_move(tenant).await?.key().kid();

@@ -90,8 +90,19 @@ impl PolicyGate {
 
     /// Returns the keys that a reference reaches, the current one first.
     pub fn resolve(&self, tenant: &Tenant, given: &str, reach: Reach) -> ApiResult<PersonKeys> {
+        self.resolve_by(&*self.rules(tenant.key().kid())?, tenant, given, reach)
+    }
+
+    /// Like [`resolve`](Self::resolve), under these rules.
+    pub(super) fn resolve_by(
+        &self,
+        rules: &Rules,
+        tenant: &Tenant,
+        given: &str,
+        reach: Reach,
+    ) -> ApiResult<PersonKeys> {
         let mut named = self.context.keys.subjects(tenant, given)?;
-        for spelling in other_spellings(&*self.rules(tenant.key().kid())?, given) {
+        for spelling in other_spellings(rules, given) {
             named.extend(self.context.keys.subjects(tenant, &spelling)?);
         }
         Ok(reach.of(&self.context.groups, &named)?)

@@ -1,14 +1,17 @@
 //! Resolves the person that a call names.
 
+use std::sync::Arc;
+
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_keyring::Tenant;
 use eunoe_proto::policy::{ProcessingPolicy, Purpose};
+use eunoe_proto::record::Settings;
 use eunoe_types::{Kid, TenantId, limits};
 
 use super::PolicyGate;
 use super::growth::Growth;
-use super::permit::Refusal;
+use super::permit::{Refusal, Rules};
 use crate::call::random_id;
 use crate::storage::reach::{PersonKeys, Reach};
 use crate::wire::bounded;
@@ -71,18 +74,43 @@ pub fn generation(tenant: &Tenant, person: Kid) -> [u8; 16] {
 impl PolicyGate {
     /// Starts a call about a person, who may have no key yet.
     pub async fn subject(&self, tenant_id: &TenantId, field: &str, reference: &str) -> ApiResult<Subject> {
+        self.context.start_call(tenant_id).await?;
+        self.named_subject(tenant_id, field, reference).await
+    }
+
+    /// Like [`subject`](Self::subject), in a call that has started. Under a fenced tenant, all their keys are waiting.
+    pub async fn named_subject(
+        &self,
+        tenant_id: &TenantId,
+        field: &str,
+        reference: &str,
+    ) -> ApiResult<Subject> {
         bounded(field, reference, 1, limits::REFERENCE_BYTES_MAX)?;
-        let kid = self.context.start_call(tenant_id).await?;
         let tenant = self.context.known_tenant(tenant_id).await?;
-        let named = self.resolve(&tenant, reference, Reach::Named)?;
+        let kid = tenant.key().kid();
+        let rules = self.rules_despite_fence(kid)?;
+        let named = self.resolve_by(&rules, &tenant, reference, Reach::Named)?;
         let mut reference = reference.to_owned();
-        self.respell(&tenant, &*self.rules(kid)?, field, &mut reference)?;
+        self.respell(&tenant, &rules, field, &mut reference)?;
         Ok(Subject {
             tenant_id: tenant_id.clone(),
             tenant: kid,
             reference,
             named,
         })
+    }
+
+    /// Returns a tenant's rules, with the settings that a cancellation of its erasure would bring back.
+    fn rules_despite_fence(&self, tenant: Kid) -> ApiResult<Arc<Rules>> {
+        let rules = self.rules(tenant)?;
+        if !self.context.keys.is_fenced(&tenant) {
+            return Ok(rules);
+        }
+        let name = RecordName::new(Collection::Settings, tenant, []);
+        let stored = self.context.records().get_despite_fence::<Settings>(&name)?;
+        let mut settings = stored.map(|it| it.value).unwrap_or_default();
+        settings.reference_rule = settings.reference_rule.max(rules.settings.reference_rule);
+        Ok(Arc::new(Rules { settings, ..*rules }))
     }
 
     /// Returns a person's keys within a reach, the current one first.
@@ -135,8 +163,10 @@ impl PolicyGate {
     /// Like [`declared`](Self::declared), for a call that ends a purpose. Its data may still be stored after the
     /// policy has dropped it.
     pub fn declared_or_removed(&self, tenant: Kid, name: &str) -> ApiResult<Purpose> {
-        let removed = self.rules(tenant)?.removed_purpose(name).cloned();
-        removed.map_or_else(|| self.declared(tenant, name), Ok)
+        bounded("purpose", name, 1, limits::PURPOSE_BYTES_MAX)?;
+        let rules = self.rules_despite_fence(tenant)?;
+        let known = rules.removed_purpose(name).or_else(|| rules.purpose(name));
+        Ok(known.cloned().ok_or(Refusal::PurposeUndeclared)?)
     }
 
     /// Returns the id of what a request creates. The same request id yields the same id.

@@ -304,6 +304,18 @@ impl Unsealed {
         self.derive(&held)
     }
 
+    /// The newest generation of a key, even if it is fenced. `None` if the key does not exist or is erased.
+    pub fn newest_despite_fence(
+        &self,
+        view: &dyn StateView,
+        kid: Kid,
+    ) -> Result<Option<KeyRef>, KeyringError> {
+        let Some(record) = self.record(view, kid)? else {
+            return Ok(None);
+        };
+        Ok(Some(HeldKey::new(&self.arena, &record)?.newest()))
+    }
+
     /// Derives a content key, unless one of the generations is gone.
     fn derive(&self, held: &[(KeyRef, Arc<HeldKey>)]) -> Result<Option<ContentKey>, KeyringError> {
         let mut keys = Vec::with_capacity(held.len());

@@ -22,6 +22,8 @@ pub(crate) struct StoredCase {
     pub(super) subject: Kid,
     /// The encoded steps.
     pub(super) steps: Bytes,
+    /// Whether someone may wait for it whom its person's links do not reach.
+    pub(crate) is_shared: bool,
     id: [u8; 16],
     tenant: Kid,
     expected: Expected,
@@ -102,6 +104,7 @@ impl CaseService {
             case: self.with_overdue(case),
             subject,
             steps: facts.value.steps,
+            is_shared: facts.value.is_shared,
             id,
             tenant,
             expected,
@@ -135,6 +138,7 @@ impl CaseService {
             case: Some(split(stored.case.clone()).0),
             subject: stored.subject.0.to_vec().into(),
             steps: stored.steps.clone(),
+            is_shared: stored.is_shared,
         };
         let name = RecordName::new(Collection::Case, stored.tenant, stored.id);
         self.context
@@ -219,6 +223,7 @@ impl CaseService {
             case: self.with_overdue(case),
             subject: subject.kid()?,
             steps: Bytes::new(),
+            is_shared: false,
             id,
             tenant: subject.tenant,
             expected: Expected::Absent,
@@ -228,15 +233,21 @@ impl CaseService {
         Ok(stored.case)
     }
 
-    /// Returns the writes that give a case its reference, if it was opened while its person was fenced.
-    pub(crate) async fn naming_writes(&self, tenant: Kid, id: [u8; 16]) -> ApiResult<Vec<RecordWrite>> {
-        let Some(mut stored) = self
-            .read_case(tenant, id)?
-            .filter(|it| it.case.subject.is_empty())
-        else {
+    /// Returns the writes for the case of an objection that was queued for these keys. It gets its reference if it was
+    /// opened while its person was fenced.
+    pub(crate) async fn replay_writes(
+        &self,
+        tenant: Kid,
+        id: [u8; 16],
+        kids: &[Kid],
+    ) -> ApiResult<Vec<RecordWrite>> {
+        let Some(mut stored) = self.read_case(tenant, id)? else {
             return Ok(Vec::new());
         };
-        stored.case.subject = reference_of(&self.context, &self.ledger, stored.subject).await?;
+        stored.is_shared |= !kids.contains(&stored.subject);
+        if stored.case.subject.is_empty() && self.context.groups.is_in_use(stored.subject)? {
+            stored.case.subject = reference_of(&self.context, &self.ledger, stored.subject).await?;
+        }
         self.case_writes(&stored)
     }
 

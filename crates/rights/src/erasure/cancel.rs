@@ -15,6 +15,7 @@ use eunoe_types::{ErasureId, ErrorCode, Fault, Kid, Role, TenantId};
 use super::ErasureService;
 use super::request::{ErasureView, erasure_not_found, erasure_rejection};
 use crate::stored::deferral_of;
+use crate::subjects::RightsService;
 
 /// Maximum attempts of a cancellation that races with the creation of tenants.
 const ATTEMPTS: usize = 8;
@@ -66,7 +67,7 @@ impl ErasureService {
         by: &ErasureCanceller,
     ) -> ApiResult<()> {
         self.context.keys.barrier().await?;
-        let erasure = self.own_erasure_row(tenant, id).await?;
+        let erasure = self.rights.own_erasure_row(tenant, id).await?;
         if let ErasureState::Rekeyed { .. } | ErasureState::Destroyed { .. } = erasure.state {
             // This applies to the requester too, whose identity can no longer be verified.
             return Err(erasure_rejection(Rejection::TooLate));
@@ -89,18 +90,6 @@ impl ErasureService {
         Ok(())
     }
 
-    /// Returns an erasure of the tenant that has this name now.
-    async fn own_erasure_row(&self, tenant: &TenantId, id: &ErasureId) -> ApiResult<ErasureRow> {
-        let tenant = self.context.known_tenant(tenant).await?.key().kid();
-        if self.context.erasure_row(id)?.is_none() {
-            Box::pin(self.rights.settle_deferrals(tenant, Some(id))).await?;
-        }
-        let erasure = self.context.erasure_row(id)?;
-        erasure
-            .filter(|row| row.tenant == tenant)
-            .ok_or_else(erasure_not_found)
-    }
-
     /// Cancels an erasure for a caller who may do so.
     #[boxed]
     pub(super) async fn cancel_for(
@@ -112,7 +101,7 @@ impl ErasureService {
         let deferred = retry_conflicts(|| self.try_cancel_deferred(id, by)).await?;
         let people = match &deferred {
             Some(request) => [&[request.target][..], &request.same_name_keys].concat(),
-            None => self.cancel_started(tenant, id).await?,
+            None => self.rights.cancel_started(tenant, id).await?,
         };
         let finished = async {
             self.context.propagate_fences().await?;
@@ -128,7 +117,7 @@ impl ErasureService {
                 self.cancel_braked_ahead(tenant, request, by).await?;
             }
             if view.row.target == view.row.tenant {
-                Box::pin(self.rights.start_erasures_of(view.row.tenant)).await?;
+                Box::pin(self.rights.resume_jobs_of(view.row.tenant)).await?;
             }
             ApiResult::Ok(view)
         };
@@ -154,9 +143,23 @@ impl ErasureService {
         self.rights.cancel_deferred(&deferral, may_decide).await?;
         Ok(Some(deferral.request))
     }
+}
 
-    /// Cancels any other erasure, unless the tenant's name has been reused. Returns the keys to reinstate.
-    async fn cancel_started(&self, tenant: &TenantId, id: &ErasureId) -> ApiResult<Vec<Kid>> {
+impl RightsService {
+    /// Returns an erasure of the tenant that has this name now.
+    async fn own_erasure_row(&self, tenant: &TenantId, id: &ErasureId) -> ApiResult<ErasureRow> {
+        let tenant = self.context.known_tenant(tenant).await?.key().kid();
+        if self.context.erasure_row(id)?.is_none() {
+            Box::pin(self.settle_deferrals(tenant, Some(id))).await?;
+        }
+        let erasure = self.context.erasure_row(id)?;
+        erasure
+            .filter(|row| row.tenant == tenant)
+            .ok_or_else(erasure_not_found)
+    }
+
+    /// Cancels an erasure that is not deferred, unless the tenant's name has been reused. Returns the keys to reinstate.
+    pub(crate) async fn cancel_started(&self, tenant: &TenantId, id: &ErasureId) -> ApiResult<Vec<Kid>> {
         let groups = &self.context.groups;
         for _ in 0..ATTEMPTS {
             let newest_tenant = groups.control().with_view(control::newest_tenant)??;
@@ -167,7 +170,7 @@ impl ErasureService {
                 newest_tenant: Some(newest_tenant),
                 time: groups.clock().date_or_own(),
             });
-            let people = Box::pin(self.rights.prepare_reinstatement(tenant, id, &erasure)).await?;
+            let people = Box::pin(self.prepare_reinstatement(tenant, id, &erasure)).await?;
             let reply = groups.propose_control(command.encode().into()).await?;
             match Reply::decode(&reply).map_err(Fault::from)? {
                 Reply::Done => return Ok(people),

@@ -89,8 +89,7 @@ impl MoveService {
         if self.gate.awaits_confirmation(tenant)? {
             return Err(Refusal::RestoreUnconfirmed.into());
         }
-        let is_reinstating = !self.gate.rules(tenant)?.settings.reinstating.is_empty();
-        if is_reinstating || self.has_waiting_erasure(tenant)? || self.has_reinstatement(tenant)? {
+        if self.has_waiting_erasure(tenant)? || self.has_reinstatement(tenant)? {
             return Err(erasure_waits());
         }
         Ok(())

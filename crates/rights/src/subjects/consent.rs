@@ -26,7 +26,7 @@ use super::RightsService;
 use super::evidence::DECISION_ID_BYTES;
 use super::family::Family;
 use super::repeat::Repeat;
-use super::waiting::Queued;
+use super::waiting::{Queued, retry_deciding};
 
 /// Maximum bytes of a front end's own evidence.
 pub(super) const EVIDENCE_BYTES_MAX: usize = 1_024;
@@ -155,6 +155,9 @@ impl RightsService {
         let same = family
             .decision(&request.purpose)
             .filter(|known| is_same(known, &decision) && !family.decisions(&request.purpose).any(is_paused));
+        if repeated.is_none() && same.is_some() {
+            family.members[0].note_own_consent(&request.purpose, stored_time(decision.time));
+        }
         if let Some(known) = repeated.or(same) {
             repeat.note(&mut family, &request.purpose);
             self.commit(&family, false).await?;
@@ -186,7 +189,7 @@ impl RightsService {
         request: WithdrawConsentRequest,
         caller: &Caller,
     ) -> ApiResult<WithdrawConsentResponse> {
-        let (decision, cleanup) = retry_conflicts(|| self.try_withdraw(tenant, &request, caller)).await?;
+        let (decision, cleanup) = retry_deciding(|| self.try_withdraw(tenant, &request, caller)).await?;
         Ok(WithdrawConsentResponse {
             decision: Some(decision),
             cleanup: Some(cleanup),
@@ -209,7 +212,7 @@ impl RightsService {
         let family = person.acting.as_ref().map(|it| self.family_of(it)).transpose()?;
         let known = match &family {
             Some(family) => family.decision(&purpose.name),
-            None => self.queued(&person, &purpose.name)?.pop(),
+            None => self.queued(&person, &purpose.name)?.into_iter().next(),
         };
         let known =
             known.filter(|known| permit::ends(known.state()) && known.state() != PurposeState::Completed);
@@ -222,9 +225,11 @@ impl RightsService {
                 .decide_and_clean(subject, family, &decision, request.urgent)
                 .await?;
         }
-        Box::pin(self.note_withdrawal(&person.named, caller, &decision))
-            .await
-            .map_err(ApiError::after_the_effect)?;
+        if !person.is_tenant_fenced {
+            Box::pin(self.note_withdrawal(&person.named, caller, &decision))
+                .await
+                .map_err(ApiError::after_the_effect)?;
+        }
         Ok((decision, cleanup))
     }
 

@@ -2,7 +2,7 @@
 //! a deferred erasure's target keeps trying to start it.
 
 use eunoe_chat::call::random_id;
-use eunoe_chat::records::{self, retry_conflicts, unchanged};
+use eunoe_chat::records::{self, retry_conflicts};
 use eunoe_chat::storage::held::is_held;
 use eunoe_chat::storage::reach::Waiting;
 use eunoe_chat::storage::scan::Participations;
@@ -51,7 +51,12 @@ impl RightsService {
     }
 
     /// Applies a step with some writes. This node has applied it when this returns.
-    async fn take_step(&self, tenant: Kid, step: DeferralStep, writes: Vec<RecordWrite>) -> ApiResult<()> {
+    pub(super) async fn take_step(
+        &self,
+        tenant: Kid,
+        step: DeferralStep,
+        writes: Vec<RecordWrite>,
+    ) -> ApiResult<()> {
         self.require_deferrals()?;
         let batch = WriteRecords {
             writes,
@@ -180,7 +185,10 @@ impl RightsService {
     /// Returns the erasure of a request's tenant, if that covers its target. Its requesters can cancel it, so the request
     /// is deferred too, and starts after a cancellation.
     pub(crate) async fn join_tenant_erasure(&self, order: &Order<'_>) -> ApiResult<Option<ErasureId>> {
-        let (Some(id), Some((tenant, _))) = (self.covering_tenant_erasure(order)?, order.by) else {
+        let Some((tenant, _)) = order.by else {
+            return Ok(None);
+        };
+        let Some(id) = self.covering_tenant_erasure(order)? else {
             return Ok(None);
         };
         match retry_conflicts(|| self.try_defer_under_fence(tenant, &order.request)).await {
@@ -207,24 +215,17 @@ impl RightsService {
     }
 
     async fn try_defer_under_fence(&self, tenant_id: &TenantId, request: &RequestErasure) -> ApiResult<()> {
-        let records = self.context.records();
         self.context.keys.barrier().await?;
-        let tenant = self.context.known_tenant(tenant_id).await?.key().newest();
-        if tenant.kid != request.tenant {
+        let tenant = self.context.known_tenant(tenant_id).await?.key().kid();
+        if tenant != request.tenant {
             // The name was reused, after which no cancellation is possible.
             return Ok(());
         }
-        let stored = records.job_despite_fence(tenant.kid, request.target)?;
-        let expected = unchanged(stored.as_ref());
-        let job = Job {
-            cleaned_ms: 0,
-            ..stored.map(|it| it.value).unwrap_or_default()
-        };
-        let write = records.put_job_despite_fence(tenant, request.target, expected, &job)?;
+        let job = self.job_write(tenant, request.target, |_| ())?;
         let mut deferral = Deferral::new(request.clone());
         // No status can change under the fence, so a lifted restriction stays lifted.
-        deferral.lifted = deferral_of(&self.context, tenant.kid, request.target)?.and_then(|it| it.lifted);
-        self.take_step(tenant.kid, DeferralStep::Defer(deferral), vec![write])
+        deferral.lifted = deferral_of(&self.context, tenant, request.target)?.and_then(|it| it.lifted);
+        self.take_step(tenant, DeferralStep::Defer(deferral), vec![job])
             .await
     }
 

@@ -70,11 +70,15 @@ impl RightsService {
         Ok(count)
     }
 
-    /// Starts a tenant's deferred erasures for the caller who has cancelled the tenant's own. The leader starts any that
-    /// this misses.
-    pub(crate) async fn start_erasures_of(&self, tenant: Kid) -> ApiResult<()> {
-        for deferral in self.deferrals(tenant, None, usize::MAX)? {
-            Box::pin(self.run_job(tenant, deferral.request.target, &mut Cleanup::default())).await?;
+    /// Replays the queued decisions and starts the deferred erasures of a tenant, for the caller who has cancelled the
+    /// tenant's own. The leader does what this misses.
+    pub(crate) async fn resume_jobs_of(&self, tenant: Kid) -> ApiResult<()> {
+        let prefix = RecordName::new(Collection::Job, tenant, []);
+        for job in self.context.records().all::<Job>(&prefix)? {
+            let kid = stored_kid(&job.name.id)?;
+            if job.value.reinstatement.is_some() || deferral_of(&self.context, tenant, kid)?.is_some() {
+                Box::pin(self.run_job(tenant, kid, &mut Cleanup::default())).await?;
+            }
         }
         self.context.propagate_fences().await
     }

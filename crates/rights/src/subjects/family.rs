@@ -97,6 +97,23 @@ impl Member {
         entry.decision = Some(decision);
     }
 
+    /// Notes a consent under this key's own reference. Only such a one is the person's [last word](super::latest).
+    pub(super) fn note_own_consent(&mut self, purpose: &str, time: TimeMs) {
+        let mut entries = self.status.purposes.iter_mut();
+        if let Some(entry) = entries.find(|it| purpose_of(it) == purpose) {
+            entry.repeated_ms = entry.repeated_ms.max(time.0);
+        }
+    }
+
+    /// Sets whether a deferred erasure restricts a key that was fenced.
+    pub(super) fn set_deferred(&mut self, is_deferred: bool) {
+        if is_deferred && !self.stored.erasure_deferred && self.status.restriction.is_none() {
+            // Recipients heard of the lift when it was made, so this restriction is news to them.
+            self.stored.restriction = None;
+        }
+        self.status.erasure_deferred = is_deferred;
+    }
+
     /// Remembers a start that came with a consent to a purpose.
     pub(super) fn note_start(&mut self, purpose: &str, start: u64) {
         let mut entries = self.status.purposes.iter_mut();
@@ -192,6 +209,9 @@ impl Family {
             if [member.state(&decision.purpose), decision.state()] != [PurposeState::Objected; 2] {
                 member.decide(decision);
             }
+        }
+        if decision.state() == PurposeState::Consented {
+            self.members[0].note_own_consent(&decision.purpose, stored_time(decision.time));
         }
     }
 
@@ -364,12 +384,12 @@ impl RightsService {
         change: impl FnOnce(&mut Job),
     ) -> ApiResult<RecordWrite> {
         let name = job_name(tenant, kid);
-        let read = self.context.records().get::<Job>(&name)?;
+        let read = self.context.records().get_despite_fence::<Job>(&name)?;
         let expected = unchanged(read.as_ref());
         let mut job = read.map(|read| read.value).unwrap_or_default();
         job.cleaned_ms = 0;
         change(&mut job);
-        self.context.records().put(name, &[tenant], expected, &job)
+        self.context.records().put_despite_fence(name, expected, &job)
     }
 
     /// Stores the changed statuses, with a job for each purpose that has ended and the notifications for

@@ -23,6 +23,8 @@ use futures::future::join_all;
 use super::RightsService;
 use super::consent::{check_choice, check_not_reversed_by_visitor, check_retired_keys, not_based_on_consent};
 use super::family::Family;
+use super::latest::last_said;
+use super::objection::objection_case;
 use super::obsolete::count_of_purpose;
 
 /// Maximum decisions of one call.
@@ -32,15 +34,12 @@ const FILE_ID_BYTES: usize = 32;
 /// Whether a decision is later than all that the cluster has of its person and purpose. At the same time, a withdrawal
 /// counts as later than a consent.
 fn is_last_word(family: &Family, decision: &PurposeDecision) -> bool {
-    let made = (stored_time(decision.time).0, permit::blocks(decision.state()));
+    let made = (stored_time(decision.time), permit::blocks(decision.state()));
     let mut entries = family
         .members
         .iter()
         .filter_map(|member| member.entry(&decision.purpose));
-    entries.all(|entry| {
-        let known = entry.decision.as_ref().map_or(0, |it| stored_time(it.time).0);
-        (known.max(entry.repeated_ms), permit::blocks(permit::state(entry))) < made
-    })
+    entries.all(|entry| (last_said(entry), permit::blocks(permit::state(entry))) < made)
 }
 
 /// One call.
@@ -96,7 +95,7 @@ impl Import<'_> {
         let mut decision = decision.clone();
         if is_objection {
             decision.case_id = rights
-                .add_objection_case(subject, &mut family, &decision.purpose, "")
+                .add_objection_case(subject, &mut family, objection_case(&decision.purpose))
                 .await?;
         }
         let decision = &decision;

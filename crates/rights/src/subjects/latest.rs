@@ -2,47 +2,70 @@
 
 use eunoe_chat::gate::permit;
 use eunoe_chat::wire::stored_time;
-use eunoe_proto::record::{PurposeStatus, Settings};
+use eunoe_proto::record::{PurposeStatus, Settings, Status};
 use eunoe_proto::rights::{PurposeDecision, PurposeState};
-use eunoe_types::Kid;
+use eunoe_types::{Kid, TimeMs};
 use prost_types::Timestamp;
 
-use super::family::{Family, strictness};
+use super::family::{Family, Member};
 use super::repeat::IF_UNDECIDED;
 
-/// Whether a decision starts a purpose, or starts it again.
-fn is_start(settings: &Settings, entry: &PurposeStatus) -> bool {
-    let state = permit::state(entry);
-    let is_paused = entry
-        .decision
-        .as_ref()
-        .is_some_and(|it| permit::is_paused(settings, it));
-    (state == PurposeState::Consented && !is_paused) || (state == PurposeState::Active && entry.has_ended)
+/// Returns when an entry's decision was made or last repeated.
+pub(super) fn last_said(entry: &PurposeStatus) -> TimeMs {
+    let made = stored_time(entry.decision.as_ref().and_then(|it| it.time));
+    made.max(TimeMs(entry.repeated_ms))
 }
 
-/// Whether an entry has an end that was last confirmed before another decision.
-fn has_ended_before(entry: &PurposeStatus, later: &PurposeDecision) -> bool {
-    let ended = entry.decision.as_ref().filter(|it| permit::ends(it.state()));
-    ended.is_some_and(|it| stored_time(it.time).0.max(entry.repeated_ms) < stored_time(later.time).0)
+/// A decision that starts a purpose, or starts it again.
+struct Start {
+    decision: PurposeDecision,
+    time: TimeMs,
+}
+
+impl Start {
+    fn of(settings: &Settings, entry: &PurposeStatus) -> Option<Self> {
+        let decision = entry.decision.clone()?;
+        let is_consent =
+            decision.state() == PurposeState::Consented && !permit::is_paused(settings, &decision);
+        let is_resumption = decision.state() == PurposeState::Active && entry.has_ended;
+        (is_consent || is_resumption).then(|| Self {
+            decision,
+            time: last_said(entry),
+        })
+    }
+
+    /// Like [`of`](Self::of), without the time of a consent that came from a linked visitor.
+    fn own(settings: &Settings, status: &Status, entry: &PurposeStatus) -> Option<Self> {
+        let mut start = Self::of(settings, entry)?;
+        if start.is_consent() && !status.visitors.is_empty() {
+            start.time = TimeMs(entry.repeated_ms);
+        }
+        Some(start)
+    }
+
+    fn is_consent(&self) -> bool {
+        self.decision.state() == PurposeState::Consented
+    }
+
+    /// Returns a member's end of the purpose, if that is earlier.
+    fn earlier_end<'a>(&self, member: &'a Member) -> Option<&'a PurposeStatus> {
+        let entry = member.entry(&self.decision.purpose)?;
+        (permit::ends(permit::state(entry)) && last_said(entry) < self.time).then_some(entry)
+    }
 }
 
 /// Lets a person's consent replace the earlier withdrawal of a visitor who joins them. The reverse would let a shared
 /// browser undo what its person has decided.
 pub(super) fn after_link(family: &mut Family, settings: &Settings, joining: &[Kid]) {
-    let starts = family
-        .first()
-        .status
-        .purposes
-        .iter()
-        .filter(|it| is_start(settings, it));
-    let consents = starts.filter_map(|entry| entry.decision.clone());
-    for consent in Vec::from_iter(consents.filter(|it| it.state() == PurposeState::Consented)) {
-        let is_replaced = |entry: &PurposeStatus| {
-            has_ended_before(entry, &consent) && entry.decision.as_ref().and_then(strictness).is_some()
-        };
+    let entries = family.first().status.purposes.iter();
+    let starts = entries.filter_map(|entry| Start::of(settings, entry));
+    for consent in Vec::from_iter(starts.filter(Start::is_consent)) {
         for visitor in family.members.iter_mut().filter(|it| joining.contains(&it.kid)) {
-            if visitor.entry(&consent.purpose).is_some_and(is_replaced) {
-                visitor.decide(&consent);
+            if consent
+                .earlier_end(visitor)
+                .is_some_and(permit::is_ended_by_person)
+            {
+                visitor.decide(&consent.decision);
             }
         }
     }
@@ -79,18 +102,17 @@ pub(super) fn after_reuse(
         let is_repeated = |start: &u64| *start == IF_UNDECIDED || ended().any(|it| it.starts.contains(start));
         !entry.starts.is_empty() && entry.starts.iter().all(is_repeated)
     };
-    let starts = entries(family)
-        .into_iter()
-        .filter(|it| is_start(settings, it) && !is_reload(it));
-    for start in starts.filter_map(|entry| entry.decision) {
+    let mut starts = Vec::new();
+    for Member { status, .. } in family.members.iter().filter(|it| it.status.person.is_empty()) {
+        let fresh = status.purposes.iter().filter(|it| !is_reload(it));
+        starts.extend(fresh.filter_map(|entry| Start::own(settings, status, entry)));
+    }
+    for start in starts {
         // The controller's resumption does not replace a person's own decision.
-        let is_replaced = |entry: &PurposeStatus| {
-            has_ended_before(entry, &start)
-                && (start.state() == PurposeState::Consented || !permit::is_ended_by_person(entry))
-        };
+        let is_replaced = |end: &PurposeStatus| start.is_consent() || !permit::is_ended_by_person(end);
         for member in &mut family.members {
-            if member.entry(&start.purpose).is_some_and(is_replaced) {
-                member.decide(&start);
+            if start.earlier_end(member).is_some_and(is_replaced) {
+                member.decide(&start.decision);
             }
         }
     }
@@ -102,14 +124,15 @@ pub(super) fn after_reuse(
         };
         // The earlier key's visitors have what was decided for it already.
         let was_shared = is_completed(reuse.earlier);
-        let is_bound =
-            |kid: &Kid| *kid == reuse.newer || !(was_shared || reuse.linked_to_newer.contains(kid));
+        let is_bound = |it: &Member| {
+            it.status.person.is_empty() || !(was_shared || reuse.linked_to_newer.contains(&it.kid))
+        };
         // The cleanup erases conversations from before this time.
         let completion = PurposeDecision {
             time: now,
             ..completion
         };
-        for member in family.members.iter_mut().filter(|it| is_bound(&it.kid)) {
+        for member in family.members.iter_mut().filter(|it| is_bound(it)) {
             if !permit::blocks(member.state(&completion.purpose)) {
                 member.decide(&completion);
             }

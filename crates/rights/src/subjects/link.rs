@@ -6,7 +6,7 @@ use eunoe_chat::gate::permit::{self, Involvement};
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::pins;
-use eunoe_chat::storage::reach::{Reach, Waiting};
+use eunoe_chat::storage::reach::{self, Reach, Waiting};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_proto::record::{ChangeKind, Settings, Status};
 use eunoe_proto::rights::{
@@ -77,6 +77,17 @@ fn already_linked(field: &str, message: &'static str) -> ApiError {
     }
 }
 
+fn visitor_is_linked() -> ApiError {
+    already_linked(
+        "visitor",
+        "the visitor is linked to another person, or has visitors",
+    )
+}
+
+fn person_is_visitor() -> ApiError {
+    already_linked("person", "the person is a visitor of another person")
+}
+
 impl RightsService {
     /// Links a visitor to a person, so that one request covers both.
     #[boxed]
@@ -116,12 +127,10 @@ impl RightsService {
         let has_links =
             |it: &Status| !it.person.is_empty() || it.visitors.iter().any(|kid| self.is_fenced(kid));
         if !is_retry && statuses.any(has_links) {
-            return Err(already_linked(
-                "visitor",
-                "the visitor is linked to another person, or has visitors",
-            ));
+            return Err(visitor_is_linked());
         }
         if !is_retry {
+            self.check_waiting_links(&visitor, &person)?;
             self.permit_link(&visitor, &person)?;
         }
         self.gate.ensure_key(&mut person).await?;
@@ -139,10 +148,7 @@ impl RightsService {
             .iter()
             .any(|it| others.contains(&it.kid) && !it.status.person.is_empty())
         {
-            return Err(already_linked(
-                "person",
-                "the person is a visitor of another person",
-            ));
+            return Err(person_is_visitor());
         }
         for member in family
             .members
@@ -169,6 +175,25 @@ impl RightsService {
         .map_err(ApiError::after_the_effect)?;
         self.clean_now(&family).await?;
         Ok(status)
+    }
+
+    /// Fails if the links of a waiting key forbid a new one. After a cancellation, one reference would otherwise name
+    /// two people, and a call for one of them would decide for the other.
+    fn check_waiting_links(&self, visitor: &Subject, person: &Subject) -> ApiResult<()> {
+        let groups = &self.context.groups;
+        let of_person = self.gate.keys(person, Reach::Named)?;
+        for &kid in of_person.waiting() {
+            if !of_person.all().contains(&reach::owner(groups, kid)?) {
+                return Err(person_is_visitor());
+            }
+        }
+        let of_visitor = self.gate.keys(visitor, Reach::Named)?;
+        let allowed = [of_visitor.all(), self.gate.keys(person, Reach::Owned)?.all()].concat();
+        let linked = Reach::Linked.of(groups, of_visitor.waiting())?.all();
+        match linked.iter().all(|kid| allowed.contains(kid)) {
+            true => Ok(()),
+            false => Err(visitor_is_linked()),
+        }
     }
 
     /// Binds all members by the strictest decisions. The first gets the evidence of those that `joining` have made.

@@ -19,7 +19,7 @@ use eunoe_types::{Role, TenantId};
 use super::RightsService;
 use super::consent::check_retired_keys;
 use super::family::{Family, strictness};
-use super::waiting::Queued;
+use super::waiting::{Queued, retry_deciding};
 
 /// Returns the strictest of a person's own decisions that prevent a purpose, under any of their references.
 fn strictest(family: &Family, purpose: &str) -> Option<PurposeDecision> {
@@ -32,6 +32,15 @@ fn strictest(family: &Family, purpose: &str) -> Option<PurposeDecision> {
         .rev()
         .max_by_key(|it| strictness(it))
         .cloned()
+}
+
+/// Returns a new case of an objection, without a text.
+pub(super) fn objection_case(purpose: &str) -> Case {
+    Case {
+        kind: CaseKind::Objection.into(),
+        purpose: purpose.to_owned(),
+        ..Case::default()
+    }
 }
 
 fn no_right_to_object() -> ApiError {
@@ -59,7 +68,7 @@ impl RightsService {
         caller: &Caller,
     ) -> ApiResult<ObjectToPurposeResponse> {
         bounded("note", &request.note, 0, TEXT_BYTES_MAX)?;
-        let (decision, cleanup) = retry_conflicts(|| self.try_object(tenant, &request, caller)).await?;
+        let (decision, cleanup) = retry_deciding(|| self.try_object(tenant, &request, caller)).await?;
         Ok(ObjectToPurposeResponse {
             cleanup: permit::ends(decision.state()).then_some(cleanup),
             decision: Some(decision),
@@ -107,15 +116,8 @@ impl RightsService {
         &self,
         subject: &Subject,
         family: &mut Family,
-        purpose: &str,
-        note: &str,
+        case: Case,
     ) -> ApiResult<String> {
-        let case = Case {
-            kind: CaseKind::Objection.into(),
-            purpose: purpose.to_owned(),
-            note: note.to_owned(),
-            ..Case::default()
-        };
         let id = self.gate.id_for(&subject.tenant_id, Collection::Case, "").await?;
         Ok(self
             .cases
@@ -147,9 +149,11 @@ impl RightsService {
         let decision = match known.filter(is_objection) {
             Some(known) => known,
             None => {
-                let case_id = self
-                    .add_objection_case(subject, &mut family, &purpose.name, note)
-                    .await?;
+                let case = Case {
+                    note: note.to_owned(),
+                    ..objection_case(&purpose.name)
+                };
+                let case_id = self.add_objection_case(subject, &mut family, case).await?;
                 let state = match has_ended || is_based_on_consent(purpose) {
                     true => PurposeState::ObjectionUpheld,
                     false => PurposeState::Objected,

@@ -2,16 +2,18 @@
 //! under a fenced key, so it has missed closed cases, the decisions for a linked person, the reuse of its reference,
 //! holds and cleanups.
 
+use std::collections::BTreeSet;
+
 use eunoe_chat::gate::permit;
 use eunoe_chat::gate::subject::Subject;
-use eunoe_chat::records::{self, Opened, retry_conflicts, unchanged};
+use eunoe_chat::records::{Opened, retry_conflicts, unchanged};
 use eunoe_chat::storage::journal::Journal;
-use eunoe_chat::storage::reach::{self, Reach, Waiting};
+use eunoe_chat::storage::reach::{self, PersonKeys, Reach, Standing, Waiting};
 use eunoe_chat::wire::stored_time;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::StateView;
-use eunoe_core::control::{self, DeferralStep, ErasureRow, ErasureState, RightsAction, WriteRecords};
-use eunoe_core::record::{Collection, RecordName};
+use eunoe_core::control::{self, DeferralStep, ErasureRow, ErasureState};
+use eunoe_core::record::{Collection, RecordName, RecordWrite};
 use eunoe_crypto::KeyKind;
 use eunoe_proto::record::{Job, Reinstatement, Settings, Status};
 use eunoe_proto::rights::{PurposeDecision, PurposeState};
@@ -95,7 +97,7 @@ impl RightsService {
         erasure: &ErasureRow,
     ) -> ApiResult<Vec<Kid>> {
         let groups = &self.context.groups;
-        // Nothing of a fenced tenant changes, and a day has no name, status or case.
+        // A fenced tenant misses only what its jobs have queued, and a day has no name, status or case.
         let may_miss_changes = [KeyKind::Subject.tag(), KeyKind::Conv.tag()].contains(&erasure.kind)
             && erasure.state == ErasureState::Fenced
             && groups.is_in_use(erasure.tenant)?;
@@ -137,7 +139,6 @@ impl RightsService {
         change: &(dyn Fn(&mut Job) + Sync),
         step: Option<&DeferralStep>,
     ) -> ApiResult<()> {
-        let records = self.context.records();
         let groups = &self.context.groups;
         retry_conflicts(|| async {
             self.context.keys.barrier().await?;
@@ -154,33 +155,45 @@ impl RightsService {
                         || is_deferred
                 });
             })?];
-            let name = RecordName::new(Collection::Settings, tenant, []);
-            let read = records.get::<Settings>(&name)?;
-            let expected = unchanged(read.as_ref());
-            let mut settings = read.map(|it| it.value).unwrap_or_default();
-            let before = settings
-                .reinstating
-                .iter()
-                .map(|it| stored_kid(it))
-                .collect::<Result<Vec<_>, _>>()?;
-            let own = Reach::Owned.of(groups, &[kid])?.all();
-            let mut after = Reach::Named.of(groups, &before)?.all();
-            after.retain(|it| !own.contains(it));
-            after.extend(own.into_iter().filter(|_| withholds));
-            if after != before {
-                settings.reinstating = after.iter().map(|it| it.0.to_vec().into()).collect();
-                settings.reinstating_changes += 1;
-                writes.push(records.put(name, &[tenant], expected, &settings)?);
+            writes.extend(self.withholding_write(tenant, &[kid], withholds)?);
+            match step {
+                Some(step) => self.take_step(tenant, step.clone(), writes).await,
+                None => self.context.records().write_control(tenant, writes).await,
             }
-            let batch = WriteRecords {
-                writes,
-                is_binding: step.is_some(),
-                deferral: step.cloned().map(Box::new),
-                ..WriteRecords::default()
-            };
-            records::propose(groups, tenant, RightsAction::Write(batch)).await
         })
         .await
+    }
+
+    /// Returns the write after which the policy check withholds all data of these keys and their visitors, or no longer.
+    pub(super) fn withholding_write(
+        &self,
+        tenant: Kid,
+        kids: &[Kid],
+        withholds: bool,
+    ) -> ApiResult<Option<RecordWrite>> {
+        let records = self.context.records();
+        let name = RecordName::new(Collection::Settings, tenant, []);
+        let read = records.get_despite_fence::<Settings>(&name)?;
+        let expected = unchanged(read.as_ref());
+        let mut settings = read.map(|it| it.value).unwrap_or_default();
+        let listed = settings.reinstating.iter().map(|it| stored_kid(it));
+        let before = listed.collect::<Result<BTreeSet<_>, _>>()?;
+        let mut after = BTreeSet::new();
+        for &kid in &before {
+            after.extend((Standing::of(records.groups, kid)? != Standing::Gone).then_some(kid));
+        }
+        for kid in Reach::Owned.of(records.groups, kids)?.all() {
+            match withholds {
+                true => after.insert(kid),
+                false => after.remove(&kid),
+            };
+        }
+        if after == before {
+            return Ok(None);
+        }
+        settings.reinstating = after.iter().map(|it| it.0.to_vec().into()).collect();
+        settings.reinstating_changes += 1;
+        records.put_despite_fence(name, expected, &settings).map(Some)
     }
 
     /// Completes the reinstatement of a key if one is due, and returns the rest of its job. `None` if it has no job,
@@ -303,20 +316,8 @@ impl RightsService {
         if self.reinstatement(tenant, kid)?.as_ref() != Some(work) {
             return Ok(());
         }
-        let person = family
-            .members
-            .iter()
-            .find(|it| family.first().status.person[..] == it.kid.0);
-        if let Some(person) = person
-            .map(|it| it.status.clone())
-            .filter(|_| !sabotage::is(Sabotage::MissedDecisions))
-        {
-            follow(
-                &mut family.members[0],
-                &person,
-                work.fence_leaf,
-                self.context.now(),
-            );
+        if !sabotage::is(Sabotage::MissedDecisions) {
+            self.follow_person(&mut family)?;
         }
         let lifted = TimeMs(work.lifted_ms);
         let restriction = family.first().status.restriction;
@@ -330,10 +331,30 @@ impl RightsService {
         self.settle_closed(tenant_id, family).await
     }
 
+    /// Updates all reinstated visitors of a family at once, because a join would share what one of them still lacks.
+    fn follow_person(&self, family: &mut Family) -> ApiResult<()> {
+        let groups = &self.context.groups;
+        let owner = reach::owner(groups, family.first().kid)?;
+        let Some(person) = family.members.iter().find(|it| it.kid == owner) else {
+            return Ok(());
+        };
+        let person = person.status.clone();
+        for kid in family.kids().into_iter().filter(|kid| *kid != owner) {
+            let Some(work) = self.reinstatement(family.tenant, kid)? else {
+                continue;
+            };
+            let own = Reach::Owned.of(groups, &[kid])?.all();
+            for visitor in family.members.iter_mut().filter(|it| own.contains(&it.kid)) {
+                follow(visitor, &person, work.fence_leaf, self.context.now());
+            }
+        }
+        Ok(())
+    }
+
     fn mark_deferred(&self, family: &mut Family) -> ApiResult<()> {
         let deferred = self.restricted_by_deferral(family, None)?;
         for member in &mut family.members {
-            member.status.erasure_deferred = deferred.contains(&member.kid);
+            member.set_deferred(deferred.contains(&member.kid));
         }
         Ok(())
     }
@@ -359,15 +380,21 @@ impl RightsService {
                 .into_iter()
                 .filter(|new| *new != old)
             {
-                retry_conflicts(|| self.join(tenant_id, tenant, [old, new])).await?;
+                retry_conflicts(|| self.join(tenant_id, tenant, [old, new], &named)).await?;
             }
         }
         Ok(())
     }
 
-    /// Makes two keys of one name one person, as a link does. They stay apart if one is a linked visitor and the other has
-    /// links of its own, because a shared browser does not make two people one.
-    async fn join(&self, tenant_id: &TenantId, tenant: Kid, mut keys: [Kid; 2]) -> ApiResult<()> {
+    /// Makes two of the `named` keys one person, as a link does. They stay apart if an earlier release has linked them to
+    /// two people, because a shared browser does not make those one.
+    async fn join(
+        &self,
+        tenant_id: &TenantId,
+        tenant: Kid,
+        mut keys: [Kid; 2],
+        named: &PersonKeys,
+    ) -> ApiResult<()> {
         self.context.keys.barrier().await?;
         if self.family(tenant, &keys[1..])?.person() != keys[1] {
             keys.reverse();
@@ -377,16 +404,19 @@ impl RightsService {
         let person = self.family(tenant, &[own])?.person();
         let links = Reach::Linked.of(groups, &[other])?.all();
         if !links.contains(&own) {
-            if person != own && links.len() > 1 {
+            if person != own && links.iter().any(|kid| !named.all().contains(kid)) {
                 return Ok(());
             }
+            let other = reach::owner(groups, other)?;
             let mut family = self.family(tenant, &[person, other])?;
             family.batch.adoptions.push((person, other));
-            if let ([known, visitor, ..], true) = (&mut family.members[..], person != own) {
-                known.status.visitors.push(visitor.kid.0.to_vec().into());
-                visitor.status.person = person.0.to_vec().into();
-            }
-            if person == own {
+            if person != own {
+                let joining = links.iter().map(|kid| kid.0.to_vec().into());
+                family.members[0].status.visitors.extend(joining);
+                for visitor in family.members.iter_mut().filter(|it| links.contains(&it.kid)) {
+                    visitor.status.person = person.0.to_vec().into();
+                }
+            } else {
                 let reuse = latest::Reuse {
                     earlier: own,
                     newer: other,

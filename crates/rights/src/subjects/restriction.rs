@@ -4,7 +4,7 @@ use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::subject::generation;
 use eunoe_chat::records::retry_conflicts;
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{self, Reach};
 use eunoe_chat::wire::{stored_time, timestamp, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::record::{Collection, Expected, RecordName};
@@ -17,7 +17,7 @@ use eunoe_types::{TenantId, TimeMs};
 
 use super::RightsService;
 use super::family::Family;
-use super::waiting::Queued;
+use super::waiting::{Queued, retry_deciding};
 
 impl RightsService {
     /// Returns a person's status.
@@ -48,7 +48,7 @@ impl RightsService {
         if RestrictionGround::try_from(request.ground).is_err() {
             return Err(unknown_value("ground", RestrictionGround::as_str_name));
         }
-        let status = retry_conflicts(|| self.try_restrict(tenant, &request, caller)).await?;
+        let status = retry_deciding(|| self.try_restrict(tenant, &request, caller)).await?;
         Ok(RestrictSubjectResponse { status: Some(status) })
     }
 
@@ -59,11 +59,14 @@ impl RightsService {
         caller: &Caller,
     ) -> ApiResult<SubjectStatus> {
         let person = self.deciding(tenant, &request.subject).await?;
-        let mut action = self.cases.action_writes(&self.cases.case_of(
-            &person.named,
-            Reach::Linked,
-            &request.case_id,
-        )?)?;
+        // The cases of a fenced tenant cannot be read.
+        let case_id = if person.is_tenant_fenced {
+            ""
+        } else {
+            &request.case_id
+        };
+        let case = self.cases.case_of(&person.named, Reach::Linked, case_id)?;
+        let mut action = self.cases.action_writes(&case)?;
         let restriction = Restriction {
             ground: request.ground,
             time: self.context.now(),
@@ -112,8 +115,18 @@ impl RightsService {
         reference: &str,
         caller: &Caller,
     ) -> ApiResult<SubjectStatus> {
-        let person = self.deciding(tenant, reference).await?;
+        let mut person = self.deciding(tenant, reference).await?;
+        for kid in std::mem::take(&mut person.queues) {
+            // Whoever has the reference now must not end the restriction of the person whose visitor had it.
+            let owner = reach::owner(&self.context.groups, kid)?;
+            if owner == kid || !self.context.records().has_restriction_despite_fence(owner)? {
+                person.queues.push(kid);
+            }
+        }
         let subject = &person.named;
+        if person.is_tenant_fenced {
+            return Err(ApiError::erased());
+        }
         subject.kid()?;
         let now = stored_time(self.context.now());
         let mut family = self.family_of(subject)?;

@@ -164,12 +164,15 @@ impl RightsService {
         if !matches!(case.kind(), CaseKind::Objection | CaseKind::Review) {
             return Ok(Vec::new());
         }
-        if !case.subject.is_empty() {
-            return self.cases.keys_of_case(tenant_id, stored, Reach::Named).await;
-        }
-        // The links of an erased visitor are erased too, but the person still waits.
-        let mut statuses = TenantRecords::new(self.context.records(), tenant, Collection::Status);
         let mut kids = Vec::new();
+        if !case.subject.is_empty() {
+            kids = self.cases.keys_of_case(tenant_id, stored, Reach::Named).await?;
+            if !stored.is_shared {
+                return Ok(kids);
+            }
+        }
+        // No link leads to those who wait. Those of an erased visitor are erased too.
+        let mut statuses = TenantRecords::new(self.context.records(), tenant, Collection::Status);
         while let Some(page) = statuses
             .next_statuses()
             .await?
@@ -209,7 +212,11 @@ impl RightsService {
             family.decide(&upheld);
             return Some(upheld);
         }
-        let active = made(PurposeState::Active);
+        // A key that was fenced learns of it late, and must not take it for later than a completion since.
+        let active = PurposeDecision {
+            time: case.close_time.or(self.context.now()),
+            ..made(PurposeState::Active)
+        };
         for member in &mut family.members {
             let known = member
                 .entry(&case.purpose)

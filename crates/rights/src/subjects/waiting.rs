@@ -1,10 +1,10 @@
-//! The decisions of a person whose erasure has started. Nothing can be written under a fenced key, so its job queues
-//! them without any free text, and a cancellation replays them. The job ends with the key.
+//! The decisions of a person whose erasure has started, or whose tenant's has. Nothing can be written under a fenced
+//! key, so its job queues them without any free text, and a cancellation replays them. The job ends with the key.
 
 use eunoe_chat::call::random_id;
 use eunoe_chat::gate::permit::{self, is_based_on_consent};
 use eunoe_chat::gate::subject::Subject;
-use eunoe_chat::records::{retry_conflicts, unchanged};
+use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::{self, Reach};
 use eunoe_chat::wire::{id16, stored_time};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
@@ -12,12 +12,14 @@ use eunoe_core::control;
 use eunoe_core::record::RecordWrite;
 use eunoe_proto::policy::Purpose;
 use eunoe_proto::record::{Job, PurposeStatus, Reinstatement, Status};
-use eunoe_proto::rights::{Case, CaseKind, CaseOutcome, PurposeDecision, PurposeState, Restriction};
+use eunoe_proto::rights::{Case, CaseOutcome, PurposeDecision, PurposeState, Restriction};
 use eunoe_types::{ErrorCode, Fault, Kid, TenantId, TimeMs};
 use prost::Message as _;
 
 use super::RightsService;
 use super::family::strictness;
+use super::objection::objection_case;
+use super::reinstate::reinstatement_of;
 use crate::clearance::open_rights::open_cases;
 use crate::stored::{fence_of, job_name, reference_of};
 
@@ -32,6 +34,19 @@ pub(super) struct Deciding {
     pub(super) acting: Option<Subject>,
     /// The fenced keys that queue it.
     pub(super) queues: Vec<Kid>,
+    /// If so, no case or notification can be stored before the cancellation either.
+    pub(super) is_tenant_fenced: bool,
+}
+
+/// Like [`retry_conflicts`], and once more if an erasure overtakes the attempt, so that the decision is queued.
+pub(super) async fn retry_deciding<T, F>(attempt: impl Fn() -> F) -> ApiResult<T>
+where
+    F: Future<Output = ApiResult<T>>,
+{
+    match retry_conflicts(&attempt).await {
+        Err(error) if error.reason == ApiError::erased().reason => retry_conflicts(&attempt).await,
+        result => result,
+    }
 }
 
 /// What a queue takes.
@@ -107,7 +122,8 @@ impl RightsService {
     /// Starts a call that limits processing. Fails if nothing is kept under the reference.
     pub(super) async fn deciding(&self, tenant: &TenantId, reference: &str) -> ApiResult<Deciding> {
         let groups = &self.context.groups;
-        let named = self.gate.subject(tenant, "subject", reference).await?;
+        self.context.start_call_despite_fence(tenant).await?;
+        let named = self.gate.named_subject(tenant, "subject", reference).await?;
         let mut acting = named.current_key().map(|_| named.clone());
         let mut queues = Vec::new();
         for &kid in self.gate.keys(&named, Reach::Named)?.waiting() {
@@ -129,6 +145,7 @@ impl RightsService {
         queues.sort_unstable();
         queues.dedup();
         Ok(Deciding {
+            is_tenant_fenced: !groups.is_in_use(named.tenant)?,
             named,
             acting,
             queues,
@@ -137,7 +154,10 @@ impl RightsService {
 
     /// Returns the work for the cancellation of a key's erasure.
     pub(super) fn reinstatement(&self, tenant: Kid, kid: Kid) -> ApiResult<Option<Reinstatement>> {
-        let job = self.context.records().get::<Job>(&job_name(tenant, kid))?;
+        let job = self
+            .context
+            .records()
+            .get_despite_fence::<Job>(&job_name(tenant, kid))?;
         Ok(job.and_then(|job| job.value.reinstatement))
     }
 
@@ -162,10 +182,8 @@ impl RightsService {
     ) -> ApiResult<()> {
         let records = self.context.records();
         let tenant = person.named.tenant;
+        let mut changed = Vec::new();
         for &kid in &person.queues {
-            let read = records.get::<Job>(&job_name(tenant, kid))?;
-            let expected = unchanged(read.as_ref());
-            let mut job = read.map(|it| it.value).unwrap_or_default();
             let fence_leaf = match fence_of(&self.context, kid)? {
                 Some((id, _)) => records
                     .groups
@@ -173,16 +191,21 @@ impl RightsService {
                     .with_view(|view| control::fence_event(view, &id))??,
                 None => None,
             };
-            let work = job.reinstatement.get_or_insert_with(|| Reinstatement {
-                tenant: person.named.tenant_id.to_string(),
-                fence_leaf: fence_leaf.unwrap_or(u64::MAX),
-                ..Reinstatement::default()
-            });
             let is_restricted = records.has_restriction_despite_fence(kid)?;
-            let Some(Change { before, after }) = add(work, queued, is_restricted)? else {
+            let mut added = Ok(None);
+            let write = self.job_write(tenant, kid, |job| {
+                let work = reinstatement_of(job, &person.named.tenant_id);
+                work.fence_leaf = work.fence_leaf.min(fence_leaf.unwrap_or(u64::MAX));
+                added = add(work, queued, is_restricted);
+            })?;
+            let Some(Change { before, after }) = added? else {
                 continue;
             };
-            writes.push(records.put(job_name(tenant, kid), &[tenant], expected, &job)?);
+            writes.push(write);
+            changed.push(kid);
+            if person.is_tenant_fenced {
+                continue;
+            }
             let keys = Reach::Owned.of(records.groups, &[kid])?.all();
             writes.extend(self.notifier.status_notifications(
                 tenant,
@@ -192,6 +215,8 @@ impl RightsService {
         if writes.is_empty() {
             return Ok(());
         }
+        // The erasure may be cancelled at any moment, and the decision must then bind at once.
+        writes.extend(self.withholding_write(tenant, &changed, true)?);
         records.write_binding(tenant, writes).await?;
         // The erasure may have been cancelled meanwhile.
         let replayed = async {
@@ -215,6 +240,12 @@ impl RightsService {
             true => PurposeState::ObjectionUpheld,
             false => PurposeState::Objected,
         };
+        let mut decision = self.decision(&purpose.name, state);
+        if person.is_tenant_fenced {
+            self.queue(person, Queued::Decision(&decision), Vec::new())
+                .await?;
+            return Ok(decision);
+        }
         let mut known = open_cases(
             records,
             *tenant,
@@ -236,24 +267,14 @@ impl RightsService {
         }
         let case = match open {
             Some(case) => case,
-            None => {
-                let case = Case {
-                    kind: CaseKind::Objection.into(),
-                    purpose: purpose.name.clone(),
-                    ..Case::default()
-                };
-                self.cases.new_case(
-                    &Subject::of_key(tenant_id, *tenant, person.queues[0]),
-                    random_id()?,
-                    case,
-                    &mut writes,
-                )?
-            }
+            None => self.cases.new_case(
+                &Subject::of_key(tenant_id, *tenant, person.queues[0]),
+                random_id()?,
+                objection_case(&purpose.name),
+                &mut writes,
+            )?,
         };
-        let decision = PurposeDecision {
-            case_id: case.id,
-            ..self.decision(&purpose.name, state)
-        };
+        decision.case_id = case.id;
         self.queue(person, Queued::Decision(&decision), writes).await?;
         Ok(decision)
     }
@@ -279,26 +300,33 @@ impl RightsService {
         if self.reinstatement(tenant, subject.kid()?)?.as_ref() != Some(work) {
             return Ok(());
         }
+        let is_objection = decision.state() != PurposeState::Withdrawn;
+        let mut is_upheld = family
+            .members
+            .iter()
+            .all(|it| permit::ends(it.state(&decision.purpose)));
         if let Ok(id) = id16("case_id", &decision.case_id) {
-            let is_upheld = self
-                .cases
-                .case_with_id(tenant, &id)?
-                .is_some_and(|it| it.outcome() == CaseOutcome::Fulfilled);
-            if is_upheld
-                || family
-                    .members
-                    .iter()
-                    .all(|it| permit::ends(it.state(&decision.purpose)))
-            {
-                decision.set_state(PurposeState::ObjectionUpheld);
-            }
-            family.batch.writes = self.cases.naming_writes(tenant, id).await?;
+            let case = self.cases.case_with_id(tenant, &id)?;
+            is_upheld |= case.is_some_and(|it| it.outcome() == CaseOutcome::Fulfilled);
+            family.batch.writes = self.cases.replay_writes(tenant, id, &family.kids()).await?;
+        }
+        if is_objection && is_upheld {
+            decision.set_state(PurposeState::ObjectionUpheld);
         }
         family.note_repeated_end(&decision.purpose, stored_time(decision.time));
         if family
             .decisions(&decision.purpose)
             .all(|it| strictness(it) < strictness(&decision))
         {
+            if is_objection && decision.case_id.is_empty() {
+                let mut named = subject.clone();
+                named.reference = reference_of(&self.context, &self.ledger, subject.kid()?).await?;
+                let case = Case {
+                    receive_time: decision.time,
+                    ..objection_case(&decision.purpose)
+                };
+                decision.case_id = self.add_objection_case(&named, &mut family, case).await?;
+            }
             self.store_evidence(subject, &decision).await?;
             family.decide(&decision);
         }

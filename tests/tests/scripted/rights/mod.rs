@@ -26,5 +26,6 @@ mod restriction;
 mod settling;
 mod starting;
 mod tenants;
+mod under_fence;
 mod values;
 mod waiting;

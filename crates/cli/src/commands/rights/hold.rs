@@ -111,7 +111,16 @@ pub(crate) async fn run(global: &Global, command: HoldCommand) -> Result<(), Fai
                     &format!("a waiting erasure is cancelled, and deferred as {id}"),
                 );
             }
+            let cancelled = Some(placed.cancelled_erasure_id).filter(|id| !id.is_empty());
+            if let Some(id) = &cancelled {
+                let warning = format!(
+                    "the tenant's erasure {id} is cancelled, and its data is served again; request the erasure again \
+                     after the release"
+                );
+                output::warn(global.output, &warning);
+            }
             let mut json = hold_json(&hold);
+            json.insert("erasure_cancelled".to_owned(), cancelled.into());
             json.insert("erasures_deferred".to_owned(), placed.deferred_erasure_ids.into());
             json.insert("erasures_in_progress".to_owned(), placed.erasure_ids.into());
             output::result(global.output, &json.into(), || hold_text(&hold))

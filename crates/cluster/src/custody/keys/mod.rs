@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use eunoe_core::StateView;
 use eunoe_core::control::KeyOutcome;
-use eunoe_crypto::{ContentKey, EventKey, KeyRefs, SecretKey};
+use eunoe_crypto::{ContentKey, EventKey, KeyRef, KeyRefs, SecretKey};
 use eunoe_keyring::{
     ArrivingTenant, Conversation, HeldKey, Keyring, KeyringError, NewPerson, PreparedKey, Tenant, Unsealed,
     UnusedNames,
@@ -356,6 +356,11 @@ impl Keys {
     /// Like [`Self::content_key`], even under a fence. Nothing that it decrypts may be served.
     pub fn content_key_despite_fence(&self, refs: &KeyRefs) -> ApiResult<Option<ContentKey>> {
         self.lookup(|keys, view| keys.content_key_despite_fence(view, refs))
+    }
+
+    /// Returns the newest generation of a key, even if it is fenced.
+    pub fn newest_despite_fence(&self, kid: Kid) -> ApiResult<Option<KeyRef>> {
+        self.lookup(|keys, view| keys.newest_despite_fence(view, kid))
     }
 
     /// Returns the kid for a name, creating the key if there is none.

@@ -54,7 +54,8 @@ pub(super) fn settings(record: Record) -> ApiResult<()> {
         reinstating_changes,
     } = &mut settings;
     policy.iter().try_for_each(check_policy)?;
-    require(reinstating.is_empty(), "an erasure is being cancelled")?;
+    // No tenant moves while an erasure is being cancelled, so these keys are erased.
+    reinstating.clear();
     *reinstating_changes = 0;
     // All keys are older than this, so a former recipient hears of every person who has moved.
     for former in former_recipients {
@@ -182,7 +183,12 @@ fn deferred_erasure(record: Record, mut request: RequestErasure) -> ApiResult<Re
 
 pub(super) fn case(record: Record) -> ApiResult<()> {
     let mut facts: CaseFacts = record.of(Tenant)?.with_id(&[16])?.decode()?;
-    let CaseFacts { case, subject, steps } = &mut facts;
+    let CaseFacts {
+        case,
+        subject,
+        steps,
+        is_shared: _,
+    } = &mut facts;
     if let Some(case) = case {
         for time in [
             case.receive_time,

@@ -5,22 +5,20 @@ use std::collections::BTreeSet;
 use eunoe_boxed::boxed;
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::propose;
-use eunoe_chat::storage::naming::ConversationName;
 use eunoe_chat::storage::pins;
 use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_chat::wire::{self, bounded, id16, stored_time, timestamp, unknown_value};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{self, HoldRow, RightsAction, WriteRecords};
 use eunoe_core::record::{Collection, Expected, RecordName};
-use eunoe_proto::chat::conversation_name::Name;
-use eunoe_proto::rights::place_hold_request::Target;
 use eunoe_proto::rights::{
     Hold, HoldGround, ListHoldsRequest, ListHoldsResponse, PlaceHoldRequest, PlaceHoldResponse,
     ReleaseHoldRequest, ReleaseHoldResponse,
 };
-use eunoe_types::{ConversationId, ErasureId, HoldId, Kid, TenantId, limits};
+use eunoe_types::{ErasureId, HoldId, Kid, TenantId, limits};
 
-use super::waiting::defer_waiting;
+use super::target::HoldTarget;
+use super::waiting::{Stopped, defer_all, stop_waiting};
 use crate::stored::fence_of;
 use crate::subjects::RightsService;
 
@@ -50,13 +48,18 @@ impl RightsService {
                 "must be from today to a hundred years ahead",
             ));
         }
-        let tenant = self.context.start_call(tenant_id).await?;
+        let named = HoldTarget::parse(request.target)?;
+        let tenant = self.context.start_call_despite_fence(tenant_id).await?;
         let id = HoldId(
             self.gate
                 .id_for(tenant_id, Collection::HoldText, &request.request_id)
                 .await?,
         );
-        let (target, mut text) = self.hold_target(tenant_id, request.target).await?;
+        let Stopped {
+            mut deferred,
+            of_tenant,
+        } = Box::pin(stop_waiting(self, tenant_id, &named)).await?;
+        let (target, mut text) = self.hold_target(tenant_id, &named).await?;
         text.note = request.note;
         let name = RecordName::new(Collection::HoldText, target, id.0);
         let writes = vec![
@@ -80,15 +83,16 @@ impl RightsService {
                 .control()
                 .with_view(|view| control::hold(view, &tenant, &id))??;
             let mut erasures = self.settle_hold(tenant_id, tenant, target, &text).await?;
-            let mut deferred = Vec::new();
-            for id in &erasures {
-                deferred.extend(Box::pin(defer_waiting(self, tenant_id, *id)).await?);
-            }
+            deferred.extend(Box::pin(defer_all(self, tenant_id, erasures.clone())).await?);
             if !deferred.is_empty() {
                 pins::extend(groups, tenant, pins::Scope::Hold(id)).await?;
                 erasures = self.settle_hold(tenant_id, tenant, target, &text).await?;
             }
+            if of_tenant.is_some() {
+                Box::pin(self.resume_jobs_of(tenant)).await?;
+            }
             ApiResult::Ok(PlaceHoldResponse {
+                cancelled_erasure_id: of_tenant.map(|id| id.to_string()).unwrap_or_default(),
                 hold: Some(self.hold_view(id, &stored.unwrap_or(hold))?),
                 erasure_ids: erasures.iter().map(ToString::to_string).collect(),
                 deferred_erasure_ids: deferred.iter().map(ToString::to_string).collect(),
@@ -165,11 +169,12 @@ impl RightsService {
     }
 
     /// Returns the key of a hold's target, and the hold with the field that names it.
-    async fn hold_target(&self, tenant_id: &TenantId, target: Option<Target>) -> ApiResult<(Kid, Hold)> {
+    async fn hold_target(&self, tenant_id: &TenantId, target: &HoldTarget) -> ApiResult<(Kid, Hold)> {
+        self.context.confirm_tenant(tenant_id).await?;
         let mut hold = Hold::default();
         let name = match target {
-            Some(Target::Subject(reference)) => {
-                let subject = self.gate.subject(tenant_id, "subject", &reference).await?;
+            HoldTarget::Person(reference) => {
+                let subject = self.gate.named_subject(tenant_id, "subject", reference).await?;
                 let named = self.gate.keys(&subject, Reach::Named)?;
                 if subject.current_key().is_none() && !named.waiting().is_empty() {
                     return Err(ApiError::precondition(
@@ -182,29 +187,10 @@ impl RightsService {
                 hold.subject = subject.reference;
                 return Ok((kid, hold));
             }
-            Some(Target::Conversation(name)) => name.name,
-            None => None,
-        };
-        let name = match name {
-            Some(Name::Id(id)) => ConversationName::Id(ConversationId(id16("conversation.id", &id)?)),
-            Some(Name::ExternalRef(reference)) => {
-                bounded(
-                    "conversation.external_ref",
-                    &reference,
-                    1,
-                    limits::REFERENCE_BYTES_MAX,
-                )?;
-                ConversationName::ExternalRef(reference)
-            }
-            None => {
-                return Err(ApiError::invalid(
-                    "target",
-                    "must name a person or a conversation",
-                ));
-            }
+            HoldTarget::Conversation(name) => name,
         };
         let tenant = self.context.known_tenant(tenant_id).await?;
-        let id = self.conversations.resolve(&tenant, &name).await?;
+        let id = self.conversations.resolve(&tenant, name).await?;
         hold.conversation_id = self
             .conversations
             .conversation(&tenant, &id, "conversation")

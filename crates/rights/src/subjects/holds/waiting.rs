@@ -1,4 +1,7 @@
-//! Turns a waiting erasure into a deferred one, when a new legal hold covers some of its data.
+//! Stops the waiting erasures that cover some of a new legal hold's data.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
 
 use eunoe_chat::call::random_id;
 use eunoe_cluster::api_error::ApiResult;
@@ -6,13 +9,75 @@ use eunoe_core::control::{DeferralStep, ErasureRow, RequestErasure};
 use eunoe_proto::rights::{CaseStep, CaseStepKind};
 use eunoe_types::{ErasureId, TenantId, limits};
 
+use super::target::HoldTarget;
 use crate::cascade::covered;
 use crate::clearance::Cause;
 use crate::subjects::RightsService;
 use crate::subjects::erasing::Order;
 
-/// Returns the new id, unless the erasure has no hold or cannot be cancelled, or an upgrade is under way.
-pub(super) async fn defer_waiting(
+/// How often, and at which interval, a hold looks whether a large cancellation has reached its target.
+const POLLS: usize = 100;
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The erasures that had fenced a hold's target.
+#[derive(Default)]
+pub(super) struct Stopped {
+    /// The new ids of those that are now deferred.
+    pub(super) deferred: Vec<ErasureId>,
+    /// The tenant's is only cancelled: starting by itself after the release, it would destroy all that is newer too.
+    pub(super) of_tenant: Option<ErasureId>,
+}
+
+/// Brings a hold's target back into use, as far as the erasures that cover it are waiting.
+pub(super) async fn stop_waiting(
+    rights: &RightsService,
+    tenant: &TenantId,
+    target: &HoldTarget,
+) -> ApiResult<Stopped> {
+    let mut stopped = Stopped::default();
+    for _ in 0..POLLS {
+        let erasures = target.erasures(rights, tenant).await?;
+        if erasures.values().any(|row| row.state.cancelled().is_some()) {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        } else if let Some((id, row)) = erasures.iter().find(|(_, row)| row.target == row.tenant) {
+            if !row.is_waiting() {
+                break;
+            }
+            rights.cancel_started(tenant, id).await?;
+            rights.context.propagate_fences().await?;
+            stopped.of_tenant = Some(*id);
+        } else {
+            let deferred = Box::pin(defer_all(rights, tenant, erasures.into_keys().collect())).await?;
+            if deferred.is_empty() {
+                break;
+            }
+            stopped.deferred.extend(deferred);
+        }
+    }
+    Ok(stopped)
+}
+
+/// Defers those of some erasures that are waiting, and returns their new ids. One may have to wait for the cancellation
+/// of another, so this repeats while it makes progress.
+pub(super) async fn defer_all(
+    rights: &RightsService,
+    tenant: &TenantId,
+    erasures: BTreeSet<ErasureId>,
+) -> ApiResult<Vec<ErasureId>> {
+    let mut deferred = Vec::new();
+    loop {
+        let before = deferred.len();
+        for id in &erasures {
+            deferred.extend(Box::pin(defer_waiting(rights, tenant, *id)).await?);
+        }
+        if deferred.len() == before {
+            return Ok(deferred);
+        }
+    }
+}
+
+/// Turns a waiting erasure into a deferred one. Returns the new id, unless the erasure has no hold or cannot be cancelled, or an upgrade is under way.
+async fn defer_waiting(
     rights: &RightsService,
     tenant: &TenantId,
     id: ErasureId,

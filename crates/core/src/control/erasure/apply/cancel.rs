@@ -31,6 +31,16 @@ pub(super) fn is_reinstating(txn: &Txn<'_>, id: &ErasureId) -> Result<bool, Faul
 /// Cancels an erasure, provided that none of its keys is erased. Aborts a re-key attempt that would erase one
 /// of them: until the switch, cancellation wins.
 pub(crate) fn cancel(txn: &mut Txn<'_>, at: LogPosition, request: &CancelErasure) -> Result<Answer, Fault> {
+    cancel_despite(txn, at, request, None)
+}
+
+/// Like [`cancel`], although the erasure `ignored` supersedes it.
+pub(super) fn cancel_despite(
+    txn: &mut Txn<'_>,
+    at: LogPosition,
+    request: &CancelErasure,
+    ignored: Option<&ErasureId>,
+) -> Result<Answer, Fault> {
     let Some(mut row) = erasure(txn, &request.id)? else {
         return Ok(Err(Rejection::NoSuchErasure));
     };
@@ -63,7 +73,11 @@ pub(crate) fn cancel(txn: &mut Txn<'_>, at: LogPosition, request: &CancelErasure
         {
             return Ok(Err(Rejection::TenantCreated));
         }
-        ErasureState::Fenced if !superseding(txn, &request.id)?.is_empty() => {
+        ErasureState::Fenced
+            if superseding(txn, &request.id)?
+                .iter()
+                .any(|it| Some(it) != ignored) =>
+        {
             return Ok(Err(Rejection::Superseded));
         }
         ErasureState::Fenced => {}

@@ -91,10 +91,13 @@ fn replace(
         newest_tenant: None,
         time,
     };
-    if let Err(rejection) = cancel::cancel(txn, at, &cancellation)? {
+    // A second request makes an erasure supersede itself. The deferral keeps that request too.
+    let is_joined = cancel::superseding(txn, waiting)?.contains(waiting);
+    if let Err(rejection) = cancel::cancel_despite(txn, at, &cancellation, Some(waiting))? {
         return Ok(Err(rejection));
     }
     let new = Deferral {
+        is_joined,
         fence_leaf: fence_event(txn, waiting)?,
         ..Deferral::new(request.clone())
     };

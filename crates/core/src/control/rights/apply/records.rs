@@ -40,7 +40,7 @@ pub(super) fn write(
 }
 
 /// Applies a command of a tenant that is not in use. While its erasure may be cancelled, it takes the jobs and the
-/// deferrals that must follow a cancellation, and nothing else.
+/// deferrals that must follow a cancellation, and the settings that withhold a person's data until then.
 pub(super) fn write_under_fence(
     txn: &mut Txn<'_>,
     at: LogPosition,
@@ -50,15 +50,17 @@ pub(super) fn write_under_fence(
         return Ok(Err(Rejection::KeyErased));
     };
     let tenant = key_state(txn, &command.tenant)?;
+    let takes_settings = Capability::Deferrals.is_enabled(txn)?;
+    let is_taken = |write: &RecordWrite| {
+        write.name.collection == Collection::Job
+            || (write.name.collection == Collection::Settings && takes_settings)
+    };
     let is_allowed = tenant.is_some_and(|key| matches!(key.state, KeyState::Fenced { .. }))
         && Capability::JobsUnderFence.is_enabled(txn)?
         && (!batch.writes.is_empty() || batch.deferral.is_some())
         && batch.adoptions.is_empty()
         && batch.logged.is_empty()
-        && batch
-            .writes
-            .iter()
-            .all(|write| write.name.collection == Collection::Job);
+        && batch.writes.iter().all(is_taken);
     if !is_allowed {
         return Ok(Err(Rejection::KeyErased));
     }

@@ -273,7 +273,7 @@ fn a_step_for_an_erasure_that_has_started_conflicts() {
 }
 
 #[test]
-fn a_waiting_erasure_is_replaced_in_one_command_unless_it_is_final() {
+fn a_waiting_erasure_is_replaced_in_one_command_that_keeps_a_second_request() {
     for is_joined in [false, true] {
         let mut group = group();
         let waiting = erasure_id(0);
@@ -282,11 +282,10 @@ fn a_waiting_erasure_is_replaced_in_one_command_unless_it_is_final() {
         }
         let request = request(erasure_id(1), kid(ANNA), 1);
         let reply = group.propose(&step(DeferralStep::Replace { waiting, request }));
-        assert_eq!(reply == Reply::Done, !is_joined);
-        assert_eq!(group.state(kid(ANNA)) == KeyState::Active, !is_joined);
+        assert_eq!((reply, group.state(kid(ANNA))), (Reply::Done, KeyState::Active));
         let fence_leaf = control::fence_event(&group.rows, &waiting).expect("reads");
-        let replacement = deferral(&group, ANNA).map(|it| it.fence_leaf);
-        assert_eq!(replacement, (!is_joined).then_some(fence_leaf));
+        let replacement = deferral(&group, ANNA).map(|it| (it.fence_leaf, it.is_joined));
+        assert_eq!(replacement, Some((fence_leaf, is_joined)));
         assert_valid(&group);
     }
 }

@@ -8,7 +8,7 @@ use eunoe_core::record::{Collection, Expected, RecordName};
 use eunoe_types::{TimeMs, limits};
 
 use super::{TIME, assert_valid, command, erase, rekey, upgraded, write};
-use crate::control::group::{GENESIS_TIME, Group, TENANT, erasure_created, erasure_id, kid, node};
+use crate::control::group::{GENESIS_TIME, Group, TENANT, erasure_created, erasure_id, kid, node, request};
 use crate::support::records::{count, put, version};
 
 fn status(subject: u32) -> RecordName {
@@ -61,6 +61,26 @@ fn retry_and_conflict_change_nothing() {
     assert_eq!(group.rows, before);
     group.propose(&write(vec![put(&status(0), Expected::Version(1), 2)]));
     assert_eq!(version(&group.rows, &status(0)), Some(2));
+}
+
+#[test]
+fn fenced_tenant_takes_jobs_and_from_version_19_its_settings() {
+    let mut group = upgraded(1);
+    assert_eq!(group.propose(&Command::RaiseVersion(18)), Reply::Done);
+    group.propose(&request(erasure_id(0), TENANT, 1, false));
+    let of_tenant = |collection| {
+        write(vec![put(
+            &RecordName::new(collection, TENANT, []),
+            Expected::Any,
+            1,
+        )])
+    };
+    let refused = Reply::Rejected(Rejection::KeyErased);
+    assert_eq!(group.propose(&of_tenant(Collection::Job)), Reply::Done);
+    assert_eq!(group.propose(&of_tenant(Collection::Settings)), refused);
+    assert_eq!(group.propose(&Command::RaiseVersion(19)), Reply::Done);
+    assert_eq!(group.propose(&of_tenant(Collection::Settings)), Reply::Done);
+    assert_eq!(group.propose(&of_tenant(Collection::Case)), refused);
 }
 
 #[test]
