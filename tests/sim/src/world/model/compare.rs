@@ -196,7 +196,12 @@ impl Sequence {
                 },
                 "the recipient is wrong about the erasure of {who}"
             );
-            let queued = &model.people[model.root(id)].queued;
+            let queued = Vec::from_iter(
+                model.people[model.root(id)]
+                    .queued
+                    .iter()
+                    .map(|(_, it)| it.clone()),
+            );
             let continues = |it: &Purpose| {
                 (model.is_stopped(id, *it) || queued.contains(&Queued::End(*it)))
                     && !knows.stopped.contains(&(handle.clone(), name(*it)))
@@ -206,11 +211,11 @@ impl Sequence {
             } else {
                 person.is_restricted || queued.contains(&Queued::Restriction)
             };
-            let is_unaware =
-                Purpose::ALL.iter().any(continues) || (is_restricted && !knows.restricted.contains(handle));
+            let continued = Vec::from_iter(Purpose::ALL.into_iter().filter(continues));
+            let misses_restriction = is_restricted && !knows.restricted.contains(handle);
             ensure!(
-                !is_unaware || person.is_destroyed,
-                "the recipient was not notified to stop for {who}"
+                (continued.is_empty() && !misses_restriction) || person.is_destroyed,
+                "the recipient was not notified to stop for {who} (person {id}): {continued:?}, or a restriction"
             );
         }
         Ok(())

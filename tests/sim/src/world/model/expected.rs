@@ -23,6 +23,49 @@ pub(super) enum State {
     Refused,
 }
 
+/// The number of an operation, which orders the decisions as the log does.
+pub(super) type Tick = u64;
+
+/// A person's last decision about a purpose.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Word {
+    pub(super) state: State,
+    /// When it was made. An end dates from when it reached the person, or from when they last repeated it.
+    since: Tick,
+    /// When they last consented under their own reference.
+    own_consent: Tick,
+    /// Whether the purpose has ever ended for them.
+    has_ended: bool,
+}
+
+impl Word {
+    /// Whether this starts the purpose after another key's end. The controller does not overrule the person.
+    pub(super) fn replaces(self, end: Self) -> bool {
+        let may_replace = match (self.state, end.state) {
+            (State::Consented, State::Completed | State::Refused) => true,
+            (State::Resumed, State::Completed) => self.has_ended,
+            _ => false,
+        };
+        may_replace && end.since < self.since.max(self.own_consent)
+    }
+
+    /// Returns it without the time of a consent that came from a linked visitor.
+    pub(super) fn as_own(self) -> Self {
+        match self.state {
+            State::Consented => Self {
+                since: self.own_consent,
+                ..self
+            },
+            State::Open | State::Resumed | State::Paused | State::Completed | State::Refused => self,
+        }
+    }
+
+    pub(super) fn take_over(&mut self, other: Self) {
+        self.state = other.state;
+        self.since = other.since;
+    }
+}
+
 /// An open case. An objection has a further entry for each person who comes to wait for it.
 #[derive(Clone)]
 pub(super) struct Case {
@@ -83,14 +126,16 @@ pub(super) struct Model {
     pub(super) has_resumed: bool,
     /// Whether the purpose that is based on consent has changed since the first version of its notice.
     pub(super) has_widened: bool,
-    /// Whether a reused reference has come to name the visitors of two people, or keys whose decisions count by their
-    /// order. The model does not describe what follows.
-    pub(super) is_undescribed: bool,
+    pub(super) now: Tick,
 }
 
 impl Model {
-    pub(super) fn state(&self, id: Id, purpose: Purpose) -> State {
+    pub(super) fn word(&self, id: Id, purpose: Purpose) -> Word {
         self.people[id].purposes[purpose as usize]
+    }
+
+    pub(super) fn state(&self, id: Id, purpose: Purpose) -> State {
+        self.word(id, purpose).state
     }
 
     pub(super) fn has_ended(&self, id: Id, purpose: Purpose) -> bool {
@@ -160,7 +205,9 @@ impl Model {
     /// Changes the state of a purpose for a family.
     pub(super) fn change(&mut self, id: Id, purpose: Purpose, state: State) {
         for id in self.family(id) {
-            self.people[id].purposes[purpose as usize] = state;
+            let word = &mut self.people[id].purposes[purpose as usize];
+            word.state = state;
+            word.since = self.now;
         }
     }
 
@@ -171,12 +218,31 @@ impl Model {
     }
 
     pub(super) fn end(&mut self, id: Id, purpose: Purpose, state: State) {
-        self.change(id, purpose, state);
+        self.end_objections(id, purpose);
+        self.end_for(&self.family(id), id, purpose, state);
+    }
+
+    /// An end leaves the objections of a family nothing to decide.
+    pub(super) fn end_objections(&mut self, id: Id, purpose: Purpose) {
         for at in 0..self.cases.len() {
             self.cases[at].is_pending &=
                 self.cases[at].purpose != Some(purpose) || self.root(self.cases[at].person) != self.root(id);
         }
-        let family = self.family(id);
+    }
+
+    /// Ends a purpose for some of the family of the person `id`.
+    pub(super) fn end_for(&mut self, family: &[Id], id: Id, purpose: Purpose, state: State) {
+        let is_repeated = state == State::Completed && self.states(id, purpose).iter().all(|it| *it == state);
+        for member in family {
+            let word = &mut self.people[*member].purposes[purpose as usize];
+            word.since = match word.state == state {
+                true if is_repeated => word.since,
+                true => word.since.max(self.now),
+                false => self.now,
+            };
+            word.state = state;
+            word.has_ended = true;
+        }
         for message in self.messages.iter_mut().filter(|it| it.chat.purpose == purpose) {
             message.has_label_ended |= family.contains(&message.person);
             message.has_ended |=
@@ -221,13 +287,16 @@ impl Model {
     }
 
     fn consent(&mut self, id: Id) {
-        if self
-            .states(id, Purpose::Offers)
-            .iter()
-            .any(|it| *it != State::Consented)
+        let is_imported = self.word(id, Purpose::Offers).since == 0;
+        if is_imported
+            || self
+                .states(id, Purpose::Offers)
+                .iter()
+                .any(|it| *it != State::Consented)
         {
             self.change(id, Purpose::Offers, State::Consented);
         }
+        self.people[id].purposes[Purpose::Offers as usize].own_consent = self.now;
     }
 
     /// An old consent undoes no decision, and is left out while an erasure of that reference waits.
@@ -242,7 +311,9 @@ impl Model {
             } else {
                 State::Consented
             };
+            let now = std::mem::take(&mut self.now);
             self.change(id, Purpose::Offers, state);
+            self.now = now;
         }
     }
 
@@ -284,6 +355,7 @@ impl Model {
     pub(super) fn apply(&mut self, (by, op): Step, id: &str) {
         let people = Vec::from_iter(op.people().into_iter().filter_map(|who| self.current(who)));
         let person = people.first().copied().unwrap_or_default();
+        self.now += 1;
         match op {
             Op::Write(chat) => self.messages.push(Message {
                 chat,
@@ -310,8 +382,8 @@ impl Model {
                 self.has_widened = true;
                 let states = self.people.iter_mut().flat_map(|it| &mut it.purposes);
                 states
-                    .filter(|it| **it == State::Consented)
-                    .for_each(|it| *it = State::Paused);
+                    .filter(|it| it.state == State::Consented)
+                    .for_each(|it| it.state = State::Paused);
             }
             Op::Close(_, outcome) => self.close(id, outcome),
             Op::Complete(_, purpose) => self.complete(person, purpose),

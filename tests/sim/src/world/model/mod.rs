@@ -15,6 +15,7 @@ mod ops;
 mod people;
 mod reads;
 mod refusals;
+mod reuse;
 mod sequence;
 pub mod starts;
 mod waiting;
@@ -71,7 +72,10 @@ impl World {
             return Err("the realm did not bootstrap".to_owned());
         }
         let sequences = (0..SEQUENCES)
-            .map(|_| ops::sequence(&mut self.random, LENGTH))
+            .map(|number| match number % 4 {
+                0 => ops::sequence_with_reuse(&mut self.random, LENGTH),
+                _ => ops::sequence(&mut self.random, LENGTH),
+            })
             .collect();
         self.check_sequences(sequences)
     }

@@ -191,6 +191,30 @@ pub(super) fn sequence(random: &mut SmallRng, length: usize) -> Vec<Step> {
     steps
 }
 
+/// Like [`sequence`], but a person is erased after a third, writes again, and has the erasure cancelled near the end.
+/// Random operations rarely give both of their keys a decision.
+pub(super) fn sequence_with_reuse(random: &mut SmallRng, length: usize) -> Vec<Step> {
+    let mut steps = sequence(random, length);
+    let who = random.random_range(0..PEOPLE);
+    let purpose = Purpose::ALL[random.random_range(0..3)];
+    let decisions = [
+        Op::Consent(who),
+        Op::Withdraw(who),
+        Op::Complete(who, purpose),
+        Op::Resume(who, purpose),
+        Op::Object(who, purpose),
+    ];
+    for (_, op) in &mut steps[PEOPLE..] {
+        if !matches!(op, Op::Days) && random.random_ratio(1, 3) {
+            *op = decisions[random.random_range(0..decisions.len())];
+        }
+    }
+    steps[PEOPLE + length / 3].1 = Op::Erase(who, Wait::Month);
+    steps[PEOPLE + length / 3 + 3].1 = Op::Write(Chat::of(who, Purpose::Support, true));
+    steps[PEOPLE + length * 5 / 6].1 = Op::Cancel(0);
+    steps
+}
+
 fn operation(random: &mut SmallRng, favourite: Purpose) -> Op {
     let who = random.random_range(0..PEOPLE);
     let number = random.random_range(0..PEOPLE);

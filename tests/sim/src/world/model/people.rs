@@ -1,6 +1,6 @@
 //! The people of the model. A reference that is used again during or after an erasure names a new one.
 
-use super::expected::{Model, State};
+use super::expected::{Model, State, Tick, Word};
 use super::ops::{Purpose, Who};
 use super::waiting::Queued;
 
@@ -18,14 +18,14 @@ pub(super) struct Person {
     pub(super) owner: Option<Id>,
     pub(super) is_visitor: bool,
     pub(super) is_restricted: bool,
-    pub(super) purposes: [State; 3],
+    pub(super) purposes: [Word; 3],
     /// The request ids of their starts.
     pub(super) starts: Vec<bool>,
     /// The erasure that has fenced them.
     pub(super) fence: Option<String>,
     pub(super) is_destroyed: bool,
     /// What they have decided while they are fenced.
-    pub(super) queued: Vec<Queued>,
+    pub(super) queued: Vec<(Tick, Queued)>,
 }
 
 impl Model {
@@ -87,59 +87,41 @@ impl Model {
     pub(super) fn link(&mut self, visitor: Who, person: Id) {
         for id in self.named(visitor) {
             if self.is_in_use(id) && !self.people[id].is_visitor {
-                (self.people[id].owner, self.people[id].is_visitor) = (Some(person), true);
+                self.people[id].owner = Some(person);
+                self.people[id].is_visitor = true;
+            }
+            // The person's later consent replaces the visitor's withdrawal, but not the reverse.
+            let consent = self.word(person, Purpose::Offers);
+            let own = self.word(id, Purpose::Offers);
+            if self.is_in_use(id) && own.state == State::Refused && consent.replaces(own) {
+                self.people[id].purposes[Purpose::Offers as usize].take_over(consent);
             }
         }
         self.share_decisions(person);
     }
 
-    /// Makes a reinstated person one with those who have got their reference meanwhile.
-    pub(super) fn join_reused(&mut self, old: Id) {
-        for new in self.named(self.people[old].who) {
-            if !self.is_in_use(new) || self.root(new) == self.root(old) {
-                continue;
-            }
-            let (own, other) = if self.people[new].is_visitor {
-                (new, old)
-            } else {
-                (old, new)
-            };
-            let person = self.people[own].owner.filter(|_| self.people[own].is_visitor);
-            if person.is_some() && self.family(other).len() > 1 {
-                self.is_undescribed = true;
-                continue;
-            }
-            let has_ended = |id, purpose| self.has_ended(id, purpose);
-            let is_started =
-                |id, purpose| matches!(self.state(id, purpose), State::Consented | State::Resumed);
-            let contests = |one, another, purpose| {
-                has_ended(one, purpose)
-                    && !has_ended(another, purpose)
-                    && (is_started(another, purpose) || self.state(one, purpose) == State::Completed)
-            };
-            let is_contested = |purpose| contests(old, new, purpose) || contests(new, old, purpose);
-            self.is_undescribed |= person.is_none() && Purpose::ALL.into_iter().any(is_contested);
-            let other = self.root(other);
-            (self.people[other].owner, self.people[other].is_visitor) =
-                (person.or(Some(own)), person.is_some());
-            self.share_decisions(own);
-        }
-    }
-
     /// The strictest of a family's own decisions wins.
-    fn share_decisions(&mut self, person: Id) {
+    pub(super) fn share_decisions(&mut self, person: Id) {
         let family = self.family(person);
         self.restrict(person, family.iter().any(|id| self.people[*id].is_restricted));
         for purpose in Purpose::ALL {
             let states = self.states(person, purpose);
             if states.contains(&State::Refused) {
-                self.end(person, purpose, State::Refused);
+                let is_own = |id: &Id| self.state(*id, purpose) == State::Refused;
+                let others = Vec::from_iter(family.iter().copied().filter(|id| !is_own(id)));
+                self.end_for(&others, person, purpose, State::Refused);
+                self.end_objections(person, purpose);
             } else if self.open_objections(person, purpose) > 0 {
                 self.change(person, purpose, State::Open);
             } else if let Some(consent) = [State::Consented, State::Paused]
                 .into_iter()
                 .find(|it| states.contains(it))
             {
+                let mut words = [person]
+                    .into_iter()
+                    .chain(family.clone())
+                    .map(|id| self.word(id, purpose));
+                let word = words.find(|it| it.state == consent).unwrap_or_default();
                 for &id in &family {
                     // A visitor who is fenced learns of it only through the person.
                     let learns = self.is_in_use(id)
@@ -147,7 +129,7 @@ impl Model {
                             .owner
                             .is_some_and(|it| self.state(it, purpose) != State::Completed);
                     if learns && matches!(self.state(id, purpose), State::Open | State::Paused) {
-                        self.people[id].purposes[purpose as usize] = consent;
+                        self.people[id].purposes[purpose as usize].take_over(word);
                     }
                 }
             }

@@ -49,7 +49,17 @@ impl Model {
                 visitor,
                 person: known,
             } => self.may_link(person(visitor)?, person(known)?, known),
-            Op::Hold(who) => is_stored(who).and(refuse_if(person(who).is_err(), "ERASED")),
+            Op::Hold(who) => {
+                // A second request makes an erasure forget the later ones.
+                let is_joined = |id: Id| {
+                    let fence = self.people[id].fence.as_ref();
+                    fence
+                        .and_then(|it| self.erasure(it))
+                        .is_some_and(|it| it.is_joined)
+                };
+                let is_lost = |id| self.is_lost(id) && !is_joined(id);
+                is_stored(who).and(refuse_if(self.named(who).into_iter().all(is_lost), "ERASED"))
+            }
             Op::Close(_, Outcome::Refused) => self.may_overrule(id, actual),
             Op::Cancel(_) => self.may_cancel(id),
             Op::Close(..) | Op::Release(_) | Op::Widen | Op::Repeat | Op::Pull | Op::Days | Op::Move => {
@@ -109,11 +119,24 @@ impl Model {
                 "ALREADY_LINKED",
             )?;
             refuse_if(
+                self.have_other_links(self.people[visitor].who, who),
+                "ALREADY_LINKED",
+            )?;
+            refuse_if(
                 self.is_restricted(visitor) || self.is_restricted(person),
                 "RESTRICTED",
             )?;
         }
         refuse_if(self.people[person].is_visitor, "ALREADY_LINKED")
+    }
+
+    /// Whether a fenced person with one of these references has links that a cancellation could not join with a new one.
+    fn have_other_links(&self, visitor: Who, person: Who) -> bool {
+        let fenced = |who| self.named(who).into_iter().filter(|id| !self.is_in_use(*id));
+        let who = |id: Id| self.people[id].who;
+        let is_other = |id: Id| who(id) != visitor && who(self.root(id)) != person;
+        fenced(person).any(|id| who(self.root(id)) != person)
+            || fenced(visitor).flat_map(|id| self.family(id)).any(is_other)
     }
 
     /// An upheld objection binds while a status names its case, and a link, an erasure or a new start can end that.

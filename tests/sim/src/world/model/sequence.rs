@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_chat::wire::stored_time;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control::{ErasureRow, ErasureState};
-use eunoe_proto::rights::PurposeState;
 use eunoe_types::{ErrorCode, TenantId, TimeMs, limits};
 use futures::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use super::calls::{Calls, reference};
 use super::compare::Recipient;
 use super::erasures::{Erasure, Stage};
-use super::expected::{Model, State};
+use super::expected::Model;
 use super::ops::{By, Chat, Op, Outcome, PEOPLE, Purpose, Step, Wait, Who};
 use crate::history::Node;
 use crate::world::calls::boxed;
@@ -92,9 +92,6 @@ impl Sequence {
                 Box::pin(self.step_and_compare(*step, previous.copied()))
                     .await
                     .map_err(|it| (at + 1, it))?;
-                if self.model.is_undescribed {
-                    return Ok(());
-                }
             }
             let ended = Box::pin(self.end_every_block()).await;
             ended.map_err(|it| (steps.len(), format!("at the end, {it}")))
@@ -159,9 +156,6 @@ impl Sequence {
                 self.step((by, op)).await?;
             }
             _ => self.step((by, op)).await?,
-        }
-        if self.model.is_undescribed {
-            return Ok(());
         }
         self.compare_reads(by).await?;
         if let (By::Dpo, Some(&who)) = (by, op.people().first()) {
@@ -250,8 +244,11 @@ impl Sequence {
             self.compare_steps(who, &id).await?;
             self.model.request_erasure(by, who, wait, &id, is_deferred)?;
         }
-        if let Op::Link { visitor, person } = op {
-            self.follow_later_consent(visitor, person).await?;
+        if let Op::Hold(who) = op
+            && self.model.current(who).is_none()
+        {
+            // The hold has brought its person back.
+            self.follow_conversions().await?;
         }
         self.model.apply((by, op), &id);
         if let Op::Hold(_) = op {
@@ -267,43 +264,20 @@ impl Sequence {
             .await
     }
 
-    /// Learns whether a link has kept a person's consent against their visitor's withdrawal. That depends on their order,
-    /// which the model does not describe.
-    async fn follow_later_consent(&mut self, visitor: Who, person: Who) -> Result<(), Violation> {
-        let has = |who, state| {
-            let id = self.model.current(who);
-            id.filter(|id| self.model.state(*id, Purpose::Offers) == state)
-        };
-        let (Some(joining), Some(_)) = (has(visitor, State::Refused), has(person, State::Consented)) else {
-            return Ok(());
-        };
-        let listed = self
-            .call(move |calls| async move { calls.consents(person).await })
-            .await?;
-        if listed
-            .decisions
-            .iter()
-            .any(|it| it.state() == PurposeState::Consented)
-        {
-            self.model.change(joining, Purpose::Offers, State::Consented);
-        }
-        Ok(())
-    }
-
     /// Learns which waiting erasures a new hold has deferred. None may be dropped.
     async fn follow_conversions(&mut self) -> Result<(), Violation> {
         let fenced = self.model.erasures.iter().filter(|it| it.stage == Stage::Fenced);
         for (id, target) in Vec::from_iter(fenced.rev().map(|it| (it.id.clone(), it.target))) {
-            if self
+            if let Some(row) = self
                 .erasure(&id)
                 .await?
-                .is_some_and(|row| row.state.cancelled().is_some())
+                .filter(|row| row.state.cancelled().is_some())
             {
                 let listed = self.call(|calls| async move { calls.deferred().await }).await?;
                 let subject = reference(self.model.people[target].who);
                 let new = listed
                     .into_iter()
-                    .find(|it| it.subject == subject && self.model.erasure(&it.id).is_none());
+                    .find(|it| it.subject == subject && stored_time(it.request_time) == row.requested);
                 self.model
                     .defer_again(&id, new.ok_or("a hold dropped an erasure")?.id);
             }
@@ -403,9 +377,6 @@ impl Sequence {
             }
             for at in (0..self.model.erasures.len()).rev() {
                 self.step((By::Dpo, Op::Cancel(at))).await?;
-                if self.model.is_undescribed {
-                    return Ok(());
-                }
             }
         }
         let mut ops = vec![Op::Close(0, Outcome::Withdrawn); self.model.cases.len()];

@@ -38,7 +38,7 @@ impl Model {
             }
         }
         for id in queues {
-            self.people[id].queued.push(decision.clone());
+            self.people[id].queued.push((self.now, decision.clone()));
         }
     }
 
@@ -49,18 +49,25 @@ impl Model {
             let owner = self.root(id);
             if !self.is_in_use(owner) {
                 self.restrict(owner, false);
-                self.people[owner].queued.retain(|it| *it != Queued::Restriction);
-            } else if owner != self.root(person) && !self.is_in_use(id) {
-                // The visitor of another person takes it to them on a cancellation.
-                self.is_undescribed |= self.people[id].is_restricted || !self.people[id].queued.is_empty();
+                self.people[owner]
+                    .queued
+                    .retain(|(_, it)| *it != Queued::Restriction);
+            } else if !self.people[owner].is_restricted {
+                // The person whose visitor had the reference keeps a restriction of their own.
+                self.people[id]
+                    .queued
+                    .retain(|(_, it)| *it != Queued::Restriction);
             }
         }
     }
 
     pub(super) fn replay(&mut self, id: Id) {
-        for decision in std::mem::take(&mut self.people[id].queued) {
+        let now = self.now;
+        for (made, decision) in std::mem::take(&mut self.people[id].queued) {
+            self.now = made;
             self.take(id, &decision);
         }
+        self.now = now;
     }
 
     fn take(&mut self, id: Id, decision: &Queued) {

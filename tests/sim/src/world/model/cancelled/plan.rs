@@ -94,8 +94,8 @@ impl Plan {
             let is_of_family = |people: Vec<Who>| people.iter().any(|who| family.contains(who));
             match target {
                 _ if !self.waits_during.contains(number) => true,
-                // Any call could create a new tenant of that name, after which no cancellation is possible.
-                Target::Tenant => matches!(op, Op::Days),
+                // Most calls could create a new tenant of that name, after which no cancellation is possible.
+                Target::Tenant => matches!(op, Op::Days | Op::Withdraw(_) | Op::Restrict(_)),
                 Target::Chat(_) => true,
                 Target::Person(_) if !reuses_name => !is_of_family(op.stores()),
                 // The new key is another person until the cancellation, so no call on it can depend on what the former
