@@ -212,7 +212,10 @@ impl RightsService {
         let family = person.acting.as_ref().map(|it| self.family_of(it)).transpose()?;
         let known = match &family {
             Some(family) => family.decision(&purpose.name),
-            None => self.queued(&person, &purpose.name)?.into_iter().next(),
+            None => self
+                .queued(&person, &purpose.name)?
+                .into_iter()
+                .find(|it| !it.imported),
         };
         let known =
             known.filter(|known| permit::ends(known.state()) && known.state() != PurposeState::Completed);

@@ -23,7 +23,7 @@ use futures::future::join_all;
 use super::RightsService;
 use super::consent::{check_choice, check_not_reversed_by_visitor, check_retired_keys, not_based_on_consent};
 use super::family::Family;
-use super::latest::last_said;
+use super::joining::last_said;
 use super::objection::objection_case;
 use super::obsolete::count_of_purpose;
 
@@ -33,7 +33,7 @@ const FILE_ID_BYTES: usize = 32;
 
 /// Whether a decision is later than all that the cluster has of its person and purpose. At the same time, a withdrawal
 /// counts as later than a consent.
-fn is_last_word(family: &Family, decision: &PurposeDecision) -> bool {
+pub(super) fn is_last_word(family: &Family, decision: &PurposeDecision) -> bool {
     let made = (stored_time(decision.time), permit::blocks(decision.state()));
     let mut entries = family
         .members
@@ -127,6 +127,24 @@ impl Import<'_> {
                 false => ImportOutcome::InForce,
             },
         )
+    }
+
+    /// Queues a withdrawal or an objection for a cancellation. It binds at once if the person has returned.
+    async fn decide_while_waiting(
+        &self,
+        reference: &str,
+        decision: &PurposeDecision,
+    ) -> ApiResult<ImportOutcome> {
+        let rights = self.rights;
+        let subject = rights
+            .gate
+            .named_subject(self.tenant, "subject", reference)
+            .await?;
+        retry_conflicts(|| rights.queue_imported(&subject, decision)).await?;
+        match subject.current_key() {
+            Some(_) => retry_conflicts(|| self.decide(&subject, decision)).await,
+            None => Ok(ImportOutcome::BeingErased),
+        }
     }
 
     async fn add_to_history(
@@ -228,6 +246,9 @@ impl Import<'_> {
         for (position, decision) in &decisions {
             let outcome = match &person {
                 Ok(subject) => retry_conflicts(|| self.decide(subject, decision)).await?,
+                Err(ImportOutcome::BeingErased) if permit::blocks(decision.state()) => {
+                    Box::pin(self.decide_while_waiting(reference, decision)).await?
+                }
                 Err(left_out) => *left_out,
             };
             outcomes.push((*position, outcome));

@@ -2,59 +2,19 @@
 
 use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
-use eunoe_chat::gate::permit::{self, Involvement};
+use eunoe_chat::gate::permit::Involvement;
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::pins;
 use eunoe_chat::storage::reach::{self, Reach, Waiting};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_proto::record::{ChangeKind, Settings, Status};
-use eunoe_proto::rights::{
-    LinkSubjectRequest, LinkSubjectResponse, PurposeDecision, PurposeState, SubjectStatus,
-};
+use eunoe_proto::record::{ChangeKind, Status};
+use eunoe_proto::rights::{LinkSubjectRequest, LinkSubjectResponse, PurposeDecision, SubjectStatus};
 use eunoe_types::{ErrorCode, Kid, TenantId, limits};
-use prost_types::Timestamp;
 
 use super::family::{Family, strictness};
-use super::{RightsService, latest};
+use super::{RightsService, joining};
 use crate::stored::stored_kid;
-
-/// Gives all members the strictest of their decisions, restrictions and reviews.
-fn merge(family: &mut Family, settings: &Settings, now: Option<Timestamp>) {
-    // A valid consent replaces a paused one.
-    let rank = |decision: &PurposeDecision| {
-        strictness(decision).map(|it| (it, !permit::is_paused(settings, decision)))
-    };
-    let entries = family.members.iter().flat_map(|member| &member.status.purposes);
-    let decisions: Vec<PurposeDecision> = entries.filter_map(|entry| entry.decision.clone()).collect();
-    let restriction = family.members.iter().find_map(|member| member.status.restriction);
-    let mut reviews = family.members.iter().map(|member| &member.status.review_case_id);
-    let review = reviews.find(|id| !id.is_empty()).cloned().unwrap_or_default();
-    for member in &mut family.members {
-        for decision in &decisions {
-            let own = member.entry(&decision.purpose);
-            let is_completed = own.map(permit::state) == Some(PurposeState::Completed);
-            let own = own.and_then(|entry| entry.decision.as_ref()).and_then(rank);
-            if rank(decision) > own && (!is_completed || permit::blocks(decision.state())) {
-                // The cleanup erases conversations from before this time.
-                let time = if permit::ends(decision.state()) {
-                    now
-                } else {
-                    decision.time
-                };
-                member.decide(&PurposeDecision {
-                    time,
-                    ..decision.clone()
-                });
-            }
-        }
-        member.status.restriction = member.status.restriction.or(restriction);
-        if member.status.review_case_id.is_empty() {
-            member.status.review_case_id.clone_from(&review);
-        }
-    }
-    family.share_open_cases();
-}
 
 /// Returns the decisions that these members have made themselves.
 fn decisions_of(family: &Family, kids: &[Kid]) -> Vec<(Kid, PurposeDecision)> {
@@ -159,7 +119,7 @@ impl RightsService {
             family.batch.adoptions.push((known, member.kid));
         }
         self.list_visitors(&mut family)?;
-        latest::after_link(&mut family, &self.gate.rules(person.tenant)?.settings, &visitors);
+        joining::after_link(&mut family, &self.gate.rules(person.tenant)?.settings, &visitors);
         Box::pin(self.share_decisions(tenant, &mut family, &visitors)).await?;
         self.ledger
             .note_status_change(&person, caller, ChangeKind::Status, "", family.kids())
@@ -205,7 +165,7 @@ impl RightsService {
     ) -> ApiResult<()> {
         let made = decisions_of(family, joining);
         let rules = self.gate.rules(family.tenant)?;
-        merge(family, &rules.settings, self.context.now());
+        joining::merge(family, &rules.settings, self.context.now());
         self.share_evidence(tenant, family, &made).await?;
         self.create_purpose_keys(tenant, family).await
     }

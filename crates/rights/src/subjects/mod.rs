@@ -18,7 +18,7 @@ pub(crate) mod holds;
 mod import;
 pub(crate) mod inventory;
 pub(crate) mod jobs;
-mod latest;
+mod joining;
 mod link;
 mod minimise;
 mod notices;
@@ -36,6 +36,7 @@ mod restriction;
 mod review;
 mod settle;
 pub mod start;
+mod statuses;
 pub(crate) mod tickets;
 mod waiting;
 

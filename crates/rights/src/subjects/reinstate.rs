@@ -4,7 +4,6 @@
 
 use std::collections::BTreeSet;
 
-use eunoe_chat::gate::permit;
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::{Opened, retry_conflicts, unchanged};
 use eunoe_chat::storage::journal::Journal;
@@ -15,54 +14,14 @@ use eunoe_core::StateView;
 use eunoe_core::control::{self, DeferralStep, ErasureRow, ErasureState};
 use eunoe_core::record::{Collection, RecordName, RecordWrite};
 use eunoe_crypto::KeyKind;
-use eunoe_proto::record::{Job, Reinstatement, Settings, Status};
-use eunoe_proto::rights::{PurposeDecision, PurposeState};
+use eunoe_proto::record::{Job, Reinstatement, Settings};
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{ErasureId, Fault, Kid, TenantId, TimeMs};
-use prost_types::Timestamp;
 
-use super::family::{Family, Member, strictness};
+use super::family::Family;
 use super::restore::stale;
-use super::{RightsService, latest};
+use super::{RightsService, joining};
 use crate::stored::{deferral_of, fence_of, job_name, reference_of, stored_kid};
-
-/// Gives a visitor what has been decided for their person since the fence with this index.
-fn follow(visitor: &mut Member, person: &Status, fence_leaf: u64, now: Option<Timestamp>) {
-    for entry in &person.purposes {
-        let Some(decision) = &entry.decision else { continue };
-        // The cleanup erases conversations from before this time.
-        let ending = |state: PurposeState| PurposeDecision {
-            state: state.into(),
-            time: now,
-            ..decision.clone()
-        };
-        let own = visitor.state(&decision.purpose);
-        // An earlier release stored no log size, but a link shares these decisions whenever they were made.
-        let is_shared = strictness(decision).is_some()
-            && own != decision.state()
-            && (own != PurposeState::Completed || permit::blocks(decision.state()));
-        let has_seen = |size: u64| {
-            size <= fence_leaf
-                || visitor
-                    .entry(&decision.purpose)
-                    .is_some_and(|it| it.log_size >= size)
-        };
-        let missed_end = !has_seen(entry.ended_log_size);
-        let missed_last = is_shared || !has_seen(entry.log_size);
-        if permit::ends(decision.state()) && missed_last {
-            visitor.decide(&ending(decision.state()));
-        } else if missed_last {
-            if missed_end {
-                visitor.decide(&ending(PurposeState::Completed));
-            }
-            visitor.decide(decision);
-        }
-    }
-    visitor.status.restriction = person.restriction;
-    if visitor.status.review_case_id.is_empty() {
-        visitor.status.review_case_id.clone_from(&person.review_case_id);
-    }
-}
 
 /// Returns the target of an erasure, and its other keys of people that none of its keys has adopted.
 fn topmost_people(view: &dyn StateView, id: &ErasureId, erasure: &ErasureRow) -> Result<Vec<Kid>, Fault> {
@@ -250,7 +209,9 @@ impl RightsService {
 
     /// Completes the reinstatement of keys for the caller who cancelled their erasure.
     pub(crate) async fn finish_reinstatement(&self, tenant: Kid, kids: &[Kid]) -> ApiResult<()> {
-        for kid in kids {
+        // An import queues its decisions for the visitor whom it names.
+        let visitors = Reach::Owned.of(&self.context.groups, kids)?.all();
+        for kid in kids.iter().chain(visitors.iter().filter(|it| !kids.contains(it))) {
             match Box::pin(self.job_after_reinstatement(tenant, *kid)).await {
                 // A new erasure has overtaken the work. What it has fenced stays in the job until it is cancelled too.
                 Err(error) if error.reason == ApiError::erased().reason => {
@@ -345,7 +306,7 @@ impl RightsService {
             };
             let own = Reach::Owned.of(groups, &[kid])?.all();
             for visitor in family.members.iter_mut().filter(|it| own.contains(&it.kid)) {
-                follow(visitor, &person, work.fence_leaf, self.context.now());
+                joining::follow(visitor, &person, work.fence_leaf, self.context.now());
             }
         }
         Ok(())
@@ -417,12 +378,12 @@ impl RightsService {
                     visitor.status.person = person.0.to_vec().into();
                 }
             } else {
-                let reuse = latest::Reuse {
+                let reuse = joining::Reuse {
                     earlier: own,
                     newer: other,
                     linked_to_newer: &links,
                 };
-                latest::after_reuse(
+                joining::after_reuse(
                     &mut family,
                     &self.gate.rules(tenant)?.settings,
                     reuse,

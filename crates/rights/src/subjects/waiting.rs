@@ -18,6 +18,7 @@ use prost::Message as _;
 
 use super::RightsService;
 use super::family::strictness;
+use super::import::is_last_word;
 use super::objection::objection_case;
 use super::reinstate::reinstatement_of;
 use crate::clearance::open_rights::open_cases;
@@ -94,8 +95,9 @@ fn add(work: &mut Reinstatement, queued: Queued<'_>, is_restricted: bool) -> Api
             status.restriction = Some(new);
         }
         Queued::Decision(new) => {
-            let is_same = |it: &PurposeDecision| {
-                (&it.purpose, it.state, &it.case_id) == (&new.purpose, new.state, &new.case_id)
+            let is_same = |it: &PurposeDecision| match it.imported || new.imported {
+                true => it == new,
+                false => (&it.purpose, it.state, &it.case_id) == (&new.purpose, new.state, &new.case_id),
             };
             if decisions_in(work)?.iter().any(is_same) {
                 return Ok(None);
@@ -109,10 +111,12 @@ fn add(work: &mut Reinstatement, queued: Queued<'_>, is_restricted: bool) -> Api
                 ));
             }
             work.decisions.push(new.encode_to_vec().into());
-            status.purposes.push(PurposeStatus {
+            let entry = PurposeStatus {
                 decision: Some(new.clone()),
                 ..PurposeStatus::default()
-            });
+            };
+            // An imported one may be older than a consent, which only the replay can tell.
+            status.purposes.extend((!new.imported).then_some(entry));
         }
     }
     Ok(Some(change))
@@ -226,6 +230,21 @@ impl RightsService {
         replayed.await.map_err(ApiError::after_the_effect)
     }
 
+    /// Queues an imported decision for each waiting key of a reference, without its evidence.
+    pub(super) async fn queue_imported(&self, named: &Subject, decision: &PurposeDecision) -> ApiResult<()> {
+        let person = Deciding {
+            named: named.clone(),
+            acting: None,
+            queues: self.gate.keys(named, Reach::Named)?.waiting().to_vec(),
+            is_tenant_fenced: false,
+        };
+        let decision = PurposeDecision {
+            evidence: String::new(),
+            ..decision.clone()
+        };
+        self.queue(&person, Queued::Decision(&decision), Vec::new()).await
+    }
+
     /// Queues the objection of a person who has no key in use. Its case has no text.
     pub(super) async fn queue_objection(
         &self,
@@ -298,6 +317,9 @@ impl RightsService {
         let mut family = self.family_of(subject)?;
         // Another node may have finished, and the person may have decided again since.
         if self.reinstatement(tenant, subject.kid()?)?.as_ref() != Some(work) {
+            return Ok(());
+        }
+        if decision.imported && !is_last_word(&family, &decision) {
             return Ok(());
         }
         let is_objection = decision.state() != PurposeState::Withdrawn;

@@ -137,7 +137,7 @@ fn a_repeated_import_brings_no_erased_person_back() {
             .await;
         assert_eq!(
             counts(&shop.run(&format!("{command} --erased {erased}")).await),
-            json!([1, 0, 0, 2, 0])
+            json!([0, 0, 1, 2, 0])
         );
         shop.assert_refused("subject show anna", "NOT_FOUND").await;
         assert_eq!(state(&shop, "cleo").await, json!(["WITHDRAWN", 1]));
@@ -216,6 +216,37 @@ fn a_withdrawal_reaches_its_address_in_any_letter_case() {
         assert_eq!(state(&shop, "cleo@x.eu").await, json!(["CONSENTED", 2]));
         // Other ids that differ in case are two people.
         assert_eq!(state(&shop, "aB").await, json!(["CONSENTED", 1]));
+    });
+}
+
+#[test]
+fn a_cancelled_erasure_brings_back_no_consent_that_was_withdrawn_in_a_file() {
+    run_with(Setup::one_node(), async |cluster| {
+        let shop = Tenant::with_policy(cluster, "cancelled-import").await;
+        let names = ["anna", "bert", "cleo"];
+        shop.run(&import(&shop, &names.map(|name| consent(name, 2020))))
+            .await;
+        let mut erasures = Vec::new();
+        for name in names {
+            erasures.push(shop.run(&format!("subject erase {name} --hold 86400")).await);
+        }
+        let file = [
+            withdrawal("anna", 2021),
+            withdrawal("bert", 2019),
+            withdrawal("cleo", 2019),
+        ];
+        assert_eq!(shop.run(&import(&shop, &file)).await["being_erased"], 3);
+        shop.run("consent withdraw cleo --purpose marketing").await;
+        for erasure in erasures {
+            shop.run(&format!(
+                "erasure cancel {}",
+                erasure["request"].as_str().unwrap()
+            ))
+            .await;
+        }
+        assert_eq!(state(&shop, "anna").await, json!(["WITHDRAWN", 2]));
+        assert_eq!(state(&shop, "bert").await, json!(["CONSENTED", 1]));
+        assert_eq!(state(&shop, "cleo").await, json!(["WITHDRAWN", 2]));
     });
 }
 

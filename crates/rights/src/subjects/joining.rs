@@ -1,4 +1,5 @@
-//! Finds a person's last word when two of their keys become one. Without one, the stricter decision binds both.
+//! The pure rules for keys that come together, by a link or by a cancelled erasure
+//! (docs/design/rights.md#from-decisions-to-a-status). A person's last word counts, and without one the stricter decision.
 
 use eunoe_chat::gate::permit;
 use eunoe_chat::wire::stored_time;
@@ -7,7 +8,7 @@ use eunoe_proto::rights::{PurposeDecision, PurposeState};
 use eunoe_types::{Kid, TimeMs};
 use prost_types::Timestamp;
 
-use super::family::{Family, Member};
+use super::family::{Family, Member, strictness};
 use super::repeat::IF_UNDECIDED;
 
 /// Returns when an entry's decision was made or last repeated.
@@ -137,5 +138,80 @@ pub(super) fn after_reuse(
                 member.decide(&completion);
             }
         }
+    }
+}
+
+/// Gives all members the strictest of their decisions, restrictions and reviews.
+pub(super) fn merge(family: &mut Family, settings: &Settings, now: Option<Timestamp>) {
+    // A valid consent replaces a paused one.
+    let rank = |decision: &PurposeDecision| {
+        strictness(decision).map(|it| (it, !permit::is_paused(settings, decision)))
+    };
+    let entries = family.members.iter().flat_map(|member| &member.status.purposes);
+    let decisions: Vec<PurposeDecision> = entries.filter_map(|entry| entry.decision.clone()).collect();
+    let restriction = family.members.iter().find_map(|member| member.status.restriction);
+    let mut reviews = family.members.iter().map(|member| &member.status.review_case_id);
+    let review = reviews.find(|id| !id.is_empty()).cloned().unwrap_or_default();
+    for member in &mut family.members {
+        for decision in &decisions {
+            let own = member.entry(&decision.purpose);
+            let is_completed = own.map(permit::state) == Some(PurposeState::Completed);
+            let own = own.and_then(|entry| entry.decision.as_ref()).and_then(rank);
+            if rank(decision) > own && (!is_completed || permit::blocks(decision.state())) {
+                // The cleanup erases conversations from before this time.
+                let time = if permit::ends(decision.state()) {
+                    now
+                } else {
+                    decision.time
+                };
+                member.decide(&PurposeDecision {
+                    time,
+                    ..decision.clone()
+                });
+            }
+        }
+        member.status.restriction = member.status.restriction.or(restriction);
+        if member.status.review_case_id.is_empty() {
+            member.status.review_case_id.clone_from(&review);
+        }
+    }
+    family.share_open_cases();
+}
+
+/// Gives a visitor what has been decided for their person since the fence with this index.
+pub(super) fn follow(visitor: &mut Member, person: &Status, fence_leaf: u64, now: Option<Timestamp>) {
+    for entry in &person.purposes {
+        let Some(decision) = &entry.decision else { continue };
+        // The cleanup erases conversations from before this time.
+        let ending = |state: PurposeState| PurposeDecision {
+            state: state.into(),
+            time: now,
+            ..decision.clone()
+        };
+        let own = visitor.state(&decision.purpose);
+        // An earlier release stored no log size, but a link shares these decisions whenever they were made.
+        let is_shared = strictness(decision).is_some()
+            && own != decision.state()
+            && (own != PurposeState::Completed || permit::blocks(decision.state()));
+        let has_seen = |size: u64| {
+            size <= fence_leaf
+                || visitor
+                    .entry(&decision.purpose)
+                    .is_some_and(|it| it.log_size >= size)
+        };
+        let missed_end = !has_seen(entry.ended_log_size);
+        let missed_last = is_shared || !has_seen(entry.log_size);
+        if permit::ends(decision.state()) && missed_last {
+            visitor.decide(&ending(decision.state()));
+        } else if missed_last {
+            if missed_end {
+                visitor.decide(&ending(PurposeState::Completed));
+            }
+            visitor.decide(decision);
+        }
+    }
+    visitor.status.restriction = person.restriction;
+    if visitor.status.review_case_id.is_empty() {
+        visitor.status.review_case_id.clone_from(&person.review_case_id);
     }
 }
