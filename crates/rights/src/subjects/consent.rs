@@ -332,9 +332,9 @@ impl RightsService {
                     .0,
             );
         }
-        // An id starts with the time, and a copy keeps it.
+        // An id starts with the time, and a copy keeps it. A decision during an erasure has an id for each key.
         page.sort_by(|a, b| a.name.id.cmp(&b.name.id));
-        page.dedup_by(|a, b| a.name.id == b.name.id);
+        page.dedup_by(|a, b| a.name.id == b.name.id || a.value == b.value);
         page.truncate(size);
         Ok(ListConsentsResponse {
             decisions: self.subject_status(subject.tenant, subject.kid()?)?.decisions,

@@ -110,7 +110,11 @@ impl RightsService {
             let id = replaced_id(&old.name.id, stored_time(old.value.time));
             let name = RecordName::new(Collection::Attribute, journal.owner, id);
             let keys = Vec::from_iter(old.refs.as_slice().iter().map(|key| key.kid));
-            journal.records.put(name, &keys, Expected::Any, &old.value)
+            let value = Attribute {
+                replaced: true,
+                ..old.value.clone()
+            };
+            journal.records.put(name, &keys, Expected::Any, &value)
         };
         old.iter().map(copy).collect()
     }

@@ -230,6 +230,7 @@ pub(super) fn attribute(attribute: &Attribute) -> Value {
         value,
         purpose,
         time,
+        replaced,
         // Set only in requests.
         form_text: _,
         submitted: _,
@@ -239,6 +240,7 @@ pub(super) fn attribute(attribute: &Attribute) -> Value {
         "value": value,
         "purpose": purpose,
         "time": format_time(*time),
+        "replaced": replaced.then_some(true),
     }))
 }
 

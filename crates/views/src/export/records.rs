@@ -102,6 +102,7 @@ pub(super) fn attribute(l: Language, attribute: &Attribute) -> Html {
         value,
         purpose,
         time: at,
+        replaced,
         // Set only in requests.
         form_text: _,
         submitted: _,
@@ -111,7 +112,10 @@ pub(super) fn attribute(l: Language, attribute: &Attribute) -> Html {
         (l.text("purpose"), inline(purpose)),
         (l.text("stored"), l.time(*at)),
     ];
-    card(inline(name), rows)
+    match replaced {
+        true => card(l.with("replaced_value", &[inline(name)]), rows),
+        false => card(inline(name), rows),
+    }
 }
 
 pub(super) fn case(l: Language, case: &Case) -> Html {

@@ -34,6 +34,7 @@ fn a_replaced_value_is_only_exported_and_ends_with_the_hold() {
         let export = shop.export("anna", "held", "").await;
         let values = ["unheld@", "first@", "second@", "third@", "203.0.113.0"];
         assert_eq!(values.map(|it| export.matches(it).count()), [0, 1, 1, 1, 1]);
+        assert_eq!(export.matches(r#""replaced":true"#).count(), 3);
         let portable = shop.export("anna", "portable", "--portable").await;
         assert_eq!(values.map(|it| portable.matches(it).count()), [0, 0, 0, 1, 0]);
 

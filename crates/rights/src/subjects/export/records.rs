@@ -1,13 +1,14 @@
 //! Exports a person's records.
 
-use eunoe_chat::attribute_ids::is_replaced;
+use std::collections::HashSet;
+
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::records::Opened;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::accountability::LedgerGap;
 use eunoe_proto::rights::export_subject_response::Item;
-use eunoe_proto::rights::{Attribute, Case};
+use eunoe_proto::rights::{Attribute, Case, PurposeDecision};
 use prost::Message;
 
 use super::stream::{Export, ExportItem};
@@ -17,11 +18,17 @@ const PAGE: usize = 64;
 
 impl Export {
     pub(super) async fn send_records(&mut self) -> ApiResult<()> {
-        self.send_all(Collection::Decision, |it| Ok(Some(Item::Decision(it.value))))
-            .await?;
+        // A decision during an erasure is stored under each key of its reference.
+        let mut sent = HashSet::new();
+        let decision = |it: Opened<PurposeDecision>| {
+            Ok(sent
+                .insert(it.value.encode_to_vec())
+                .then_some(Item::Decision(it.value)))
+        };
+        self.send_all(Collection::Decision, decision).await?;
         let attribute = |it: Opened<Attribute>| {
             // Another controller could take a replaced value for the current one.
-            let is_sent = self.covers(&it.value.purpose) && !(self.is_portable && is_replaced(&it.name.id));
+            let is_sent = self.covers(&it.value.purpose) && !(self.is_portable && it.value.replaced);
             Ok(is_sent.then_some(Item::Attribute(it.value)))
         };
         self.send_all(Collection::Attribute, attribute).await?;
@@ -108,7 +115,7 @@ impl Export {
     async fn send_all<T: Message + Default + PartialEq>(
         &self,
         collection: Collection,
-        item: impl Fn(Opened<T>) -> ApiResult<Option<Item>>,
+        mut item: impl FnMut(Opened<T>) -> ApiResult<Option<Item>>,
     ) -> ApiResult<()> {
         for kid in self.own.iter() {
             let prefix = Permitted::for_subject_export(RecordName::new(collection, *kid, []));
