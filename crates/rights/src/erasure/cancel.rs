@@ -98,7 +98,7 @@ impl ErasureService {
         id: &ErasureId,
         by: &ErasureCanceller,
     ) -> ApiResult<ErasureView> {
-        let deferred = retry_conflicts(|| self.try_cancel_deferred(id, by)).await?;
+        let deferred = retry_conflicts(|| self.try_cancel_deferred(tenant, id, by)).await?;
         let people = match &deferred {
             Some(request) => [&[request.target][..], &request.same_name_keys].concat(),
             None => self.rights.cancel_started(tenant, id).await?,
@@ -127,6 +127,7 @@ impl ErasureService {
     /// Cancels an erasure if it is deferred, and returns its request.
     async fn try_cancel_deferred(
         &self,
+        tenant: &TenantId,
         id: &ErasureId,
         by: &ErasureCanceller,
     ) -> ApiResult<Option<RequestErasure>> {
@@ -140,7 +141,7 @@ impl ErasureService {
             return Ok(None);
         };
         let may_decide = by.caller.role == Role::Dpo;
-        self.rights.cancel_deferred(&deferral, may_decide).await?;
+        self.rights.cancel_deferred(tenant, &deferral, may_decide).await?;
         Ok(Some(deferral.request))
     }
 }

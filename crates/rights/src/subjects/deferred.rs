@@ -18,6 +18,7 @@ use eunoe_types::{ConversationId, ErasureId, Kid, TenantId, TimeMs};
 use super::RightsService;
 use super::erasing::Order;
 use super::family::Family;
+use super::reinstate::reinstatement_of;
 use crate::cascade::{covered, survey};
 use crate::clearance::{Cause, Obstacle, outage};
 use crate::stored::{deferral_in, deferral_of, fence_of, job_name};
@@ -221,11 +222,24 @@ impl RightsService {
             // The name was reused, after which no cancellation is possible.
             return Ok(());
         }
-        let job = self.job_write(tenant, request.target, |_| ())?;
         let mut deferral = Deferral::new(request.clone());
         // No status can change under the fence, so a lifted restriction stays lifted.
         deferral.lifted = deferral_of(&self.context, tenant, request.target)?.and_then(|it| it.lifted);
-        self.take_step(tenant, DeferralStep::Defer(deferral), vec![job])
+        self.take_step_under_fence(tenant_id, request, DeferralStep::Defer(deferral))
+            .await
+    }
+
+    /// Applies a step whose target is fenced. If that comes back, the reconciliation starts or ends its restriction.
+    async fn take_step_under_fence(
+        &self,
+        tenant: &TenantId,
+        request: &RequestErasure,
+        step: DeferralStep,
+    ) -> ApiResult<()> {
+        let reconcile = |job: &mut Job| {
+            reinstatement_of(job, tenant);
+        };
+        self.change_job_with(request.tenant, request.target, &reconcile, Some(&step))
             .await
     }
 
@@ -365,7 +379,12 @@ impl RightsService {
     }
 
     /// Cancels a deferred erasure, and ends its restriction. Only a DPO `may_decide` against a second caller's request.
-    pub(crate) async fn cancel_deferred(&self, deferral: &Deferral, may_decide: bool) -> ApiResult<()> {
+    pub(crate) async fn cancel_deferred(
+        &self,
+        tenant_id: &TenantId,
+        deferral: &Deferral,
+        may_decide: bool,
+    ) -> ApiResult<()> {
         let RequestErasure {
             id, tenant, target, ..
         } = deferral.request;
@@ -375,8 +394,9 @@ impl RightsService {
         }
         let step = DeferralStep::Cancel { id, despite_join };
         if !self.context.groups.is_in_use(target)? {
-            // If its key comes back, the reconciliation ends the restriction.
-            return self.take_step(tenant, step, Vec::new()).await;
+            return self
+                .take_step_under_fence(tenant_id, &deferral.request, step)
+                .await;
         }
         let job = self.job_write(tenant, target, |_| ())?;
         let people = self.people_of(&deferral.request)?;

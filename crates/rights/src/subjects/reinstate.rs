@@ -357,6 +357,7 @@ impl RightsService {
         named: &PersonKeys,
     ) -> ApiResult<()> {
         self.context.keys.barrier().await?;
+        let [old, new] = keys;
         if self.family(tenant, &keys[1..])?.person() != keys[1] {
             keys.reverse();
         }
@@ -372,6 +373,11 @@ impl RightsService {
             let mut family = self.family(tenant, &[person, other])?;
             family.batch.adoptions.push((person, other));
             if person != own {
+                // A deferred erasure of the earlier key must cover the newer one, as for a person.
+                family
+                    .batch
+                    .adoptions
+                    .push((old, if own == old { other } else { new }));
                 let joining = links.iter().map(|kid| kid.0.to_vec().into());
                 family.members[0].status.visitors.extend(joining);
                 for visitor in family.members.iter_mut().filter(|it| links.contains(&it.kid)) {

@@ -125,7 +125,8 @@ impl RightsService {
         }
         let subject = &person.named;
         if person.is_tenant_fenced {
-            return Err(ApiError::erased());
+            // Only a call that limits processing is queued for a tenant.
+            self.context.confirm_tenant(tenant).await?;
         }
         subject.kid()?;
         let now = stored_time(self.context.now());

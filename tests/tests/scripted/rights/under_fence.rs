@@ -72,16 +72,19 @@ fn a_hold_cancels_the_waiting_erasure_of_its_tenant() {
     run(async |cluster| {
         let shop = Tenant::with_policy(cluster, "fence-hold").await;
         let anna = shop.chat("anna").await;
+        shop.chat("bert").await;
+        shop.run("subject erase bert").await;
         let other = Tenant::with_policy(cluster, "fence-other").await;
         let foreign = other.chat("anna").await.replace("--id", "--conversation");
         let erasure = erase_tenant(&shop).await;
         for unknown in ["--subject nobody", "--ref nobody", &foreign] {
-            shop.error(&format!("{HOLD} {unknown}")).await;
+            shop.assert_refused(&format!("{HOLD} {unknown}"), "NOT_FOUND")
+                .await;
         }
-        assert_eq!(
-            shop.run(&format!("erasure show {erasure}")).await["state"],
-            "FENCED"
-        );
+        shop.assert_refused(&format!("{HOLD} --subject bert"), "ERASED")
+            .await;
+        shop.assert_refused("subject lift anna --informed", "ERASED")
+            .await;
         assert_eq!(
             shop.run(&format!("{HOLD} --ref anna")).await["erasure_cancelled"],
             erasure
@@ -89,6 +92,51 @@ fn a_hold_cancels_the_waiting_erasure_of_its_tenant() {
         shop.assert_texts(&anna, &["help"]).await;
         shop.assert_refused("subject erase anna --role platform", "LEGAL_HOLD")
             .await;
+    });
+}
+
+#[test]
+fn a_tenants_cancellation_starts_and_ends_the_restrictions_of_deferred_erasures() {
+    run(async |cluster| {
+        let shop = Tenant::with_policy(cluster, "fence-deferred").await;
+        shop.chat("anna").await;
+        let bert = shop.chat("bert").await;
+        // Bert's erasure needs a decision, because he has returned.
+        erase(&shop, "bert").await;
+        shop.run("notice shown bert --notice chat").await;
+        let hold = string(&shop.run(&format!("{HOLD} --subject bert")).await, "hold");
+        shop.run(&format!("hold release {hold}")).await;
+        let berts = string(&shop.run("hold deferred").await, "request");
+        erase_tenant(&shop).await;
+        shop.run("subject erase anna").await;
+        shop.run(&format!("erasure cancel {berts} --role dpo")).await;
+
+        shop.run(&format!("{HOLD} --subject anna")).await;
+        shop.assert_refused_everywhere("read --ref anna --purpose support", "RESTRICTED")
+            .await;
+        shop.assert_texts(&bert, &["help"]).await;
+    });
+}
+
+#[test]
+fn a_returned_visitor_is_restricted_whole_and_has_each_decision_once() {
+    run(async |cluster| {
+        let shop = Tenant::with_policy(cluster, "fence-return").await;
+        shop.chat("anna").await;
+        shop.chat("phone").await;
+        shop.run("subject link phone anna").await;
+        erase(&shop, "phone").await;
+        shop.run("conversation create --ref newer --visitor phone --purpose support")
+            .await;
+        shop.run("consent withdraw phone --purpose marketing").await;
+        shop.run(&format!("{HOLD} --subject anna")).await;
+        shop.assert_refused("read --ref newer --purpose support", "RESTRICTED")
+            .await;
+        assert_eq!(shop.run("hold deferred").await["needs_decision"], true);
+        let history = shop.run("consent list phone").await["history"].take();
+        assert_eq!(history.as_array().unwrap().len(), 1);
+        let export = shop.export("anna", "once", "").await;
+        assert_eq!(export.matches(r#""type":"decision""#).count(), 1, "{export}");
     });
 }
 

@@ -18,7 +18,7 @@ use eunoe_proto::rights::{
 use eunoe_types::{ErasureId, HoldId, Kid, TenantId, limits};
 
 use super::target::HoldTarget;
-use super::waiting::{Stopped, defer_all, stop_waiting};
+use super::waiting::{defer_all, stop_waiting};
 use crate::stored::fence_of;
 use crate::subjects::RightsService;
 
@@ -55,18 +55,10 @@ impl RightsService {
                 .id_for(tenant_id, Collection::HoldText, &request.request_id)
                 .await?,
         );
-        let Stopped {
-            mut deferred,
-            of_tenant,
-        } = Box::pin(stop_waiting(self, tenant_id, &named)).await?;
-        let (target, mut text) = self.hold_target(tenant_id, &named).await?;
+        let stopped = Box::pin(stop_waiting(self, tenant_id, &named)).await?;
+        let found = self.hold_target(tenant_id, &named).await;
+        let (target, mut text) = found.map_err(|error| stopped.note_in(error))?;
         text.note = request.note;
-        let name = RecordName::new(Collection::HoldText, target, id.0);
-        let writes = vec![
-            self.context
-                .records()
-                .put(name, &[tenant], Expected::Any, &text)?,
-        ];
         let hold = HoldRow {
             target,
             ground: u8::try_from(request.ground).unwrap_or_default(),
@@ -75,8 +67,23 @@ impl RightsService {
             is_released: false,
         };
         let groups = &self.context.groups;
-        propose(groups, tenant, RightsAction::PlaceHold { id, hold, writes }).await?;
+        let stored = async {
+            let name = RecordName::new(Collection::HoldText, target, id.0);
+            let writes = vec![
+                self.context
+                    .records()
+                    .put(name, &[tenant], Expected::Any, &text)?,
+            ];
+            propose(groups, tenant, RightsAction::PlaceHold { id, hold, writes }).await
+        };
+        stored.await.map_err(|error| stopped.note_in(error))?;
         let pinned = async {
+            let mut deferred = Vec::new();
+            for id in &stopped.deferred {
+                // The leader may have started one before the hold was stored, which was then deferred once more.
+                let row = self.context.erasure_row(id)?;
+                deferred.extend(row.filter(|row| row.state.cancelled().is_none()).map(|_| *id));
+            }
             self.context.keys.barrier().await?;
             pins::extend(groups, tenant, pins::Scope::Hold(id)).await?;
             let stored = groups
@@ -88,11 +95,11 @@ impl RightsService {
                 pins::extend(groups, tenant, pins::Scope::Hold(id)).await?;
                 erasures = self.settle_hold(tenant_id, tenant, target, &text).await?;
             }
-            if of_tenant.is_some() {
+            if stopped.of_tenant.is_some() {
                 Box::pin(self.resume_jobs_of(tenant)).await?;
             }
             ApiResult::Ok(PlaceHoldResponse {
-                cancelled_erasure_id: of_tenant.map(|id| id.to_string()).unwrap_or_default(),
+                cancelled_erasure_id: stopped.of_tenant.map(|id| id.to_string()).unwrap_or_default(),
                 hold: Some(self.hold_view(id, &stored.unwrap_or(hold))?),
                 erasure_ids: erasures.iter().map(ToString::to_string).collect(),
                 deferred_erasure_ids: deferred.iter().map(ToString::to_string).collect(),
@@ -170,7 +177,6 @@ impl RightsService {
 
     /// Returns the key of a hold's target, and the hold with the field that names it.
     async fn hold_target(&self, tenant_id: &TenantId, target: &HoldTarget) -> ApiResult<(Kid, Hold)> {
-        self.context.confirm_tenant(tenant_id).await?;
         let mut hold = Hold::default();
         let name = match target {
             HoldTarget::Person(reference) => {

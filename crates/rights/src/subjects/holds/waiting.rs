@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use eunoe_chat::call::random_id;
-use eunoe_cluster::api_error::ApiResult;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{DeferralStep, ErasureRow, RequestErasure};
 use eunoe_proto::rights::{CaseStep, CaseStepKind};
 use eunoe_types::{ErasureId, TenantId, limits};
@@ -28,6 +28,17 @@ pub(super) struct Stopped {
     pub(super) of_tenant: Option<ErasureId>,
 }
 
+impl Stopped {
+    /// Adds to the error of a hold what it has already changed.
+    pub(super) fn note_in(&self, error: ApiError) -> ApiError {
+        match self.of_tenant {
+            Some(_) => error.partial("the tenant's erasure is cancelled, and its data is served again"),
+            None if self.deferred.is_empty() => error,
+            None => error.partial("a waiting erasure is cancelled, and deferred under a new id"),
+        }
+    }
+}
+
 /// Brings a hold's target back into use, as far as the erasures that cover it are waiting.
 pub(super) async fn stop_waiting(
     rights: &RightsService,
@@ -39,12 +50,13 @@ pub(super) async fn stop_waiting(
         let erasures = target.erasures(rights, tenant).await?;
         if erasures.values().any(|row| row.state.cancelled().is_some()) {
             tokio::time::sleep(POLL_INTERVAL).await;
-        } else if let Some((id, row)) = erasures.iter().find(|(_, row)| row.target == row.tenant) {
-            if !row.is_waiting() {
-                break;
-            }
+        } else if !erasures.values().all(ErasureRow::is_waiting) {
+            // The hold will fail, so it must not stop the others.
+            break;
+        } else if let Some((id, _)) = erasures.iter().find(|(_, row)| row.target == row.tenant) {
             rights.cancel_started(tenant, id).await?;
-            rights.context.propagate_fences().await?;
+            // Waiting for the other nodes would give the leader time to start the deferred erasures.
+            rights.context.keys.barrier().await?;
             stopped.of_tenant = Some(*id);
         } else {
             let deferred = Box::pin(defer_all(rights, tenant, erasures.into_keys().collect())).await?;

@@ -28,7 +28,10 @@ impl Model {
                 }
             }
             let other = self.root(other);
-            self.people[other].owner = person.or(Some(own));
+            self.people[other].owner = person.filter(|_| own == new).or(Some(own));
+            if own == new {
+                self.people[new].owner = Some(old);
+            }
             self.share_decisions(own);
         }
     }
