@@ -142,10 +142,13 @@ impl RightsService {
             after.extend((Standing::of(records.groups, kid)? != Standing::Gone).then_some(kid));
         }
         for kid in Reach::Owned.of(records.groups, kids)?.all() {
-            match withholds {
-                true => after.insert(kid),
-                false => after.remove(&kid),
-            };
+            // A visitor's own job may have queued a decision too.
+            let has_own_work = !kids.contains(&kid) && self.reinstatement(tenant, kid)?.is_some();
+            if withholds {
+                after.insert(kid);
+            } else if !has_own_work {
+                after.remove(&kid);
+            }
         }
         if after == before {
             return Ok(None);

@@ -69,7 +69,8 @@ impl Keeper {
 pub struct Unkept(());
 
 impl Unkept {
-    /// For a change that loses nothing: the value is empty or is copied, or it was removed before a restore brought it back.
+    /// For a change that loses nothing: the value is empty or is copied, or it was removed before a restore brought it
+    /// back.
     pub const NOTHING_LEFT: Self = Self(());
 }
 

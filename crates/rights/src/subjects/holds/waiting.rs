@@ -88,7 +88,8 @@ pub(super) async fn defer_all(
     }
 }
 
-/// Turns a waiting erasure into a deferred one. Returns the new id, unless the erasure has no hold or cannot be cancelled, or an upgrade is under way.
+/// Turns a waiting erasure into a deferred one. Returns the new id, unless the erasure has no hold or cannot be cancelled,
+/// or an upgrade is under way.
 async fn defer_waiting(
     rights: &RightsService,
     tenant: &TenantId,

@@ -14,7 +14,7 @@ impl Model {
             }
             let is_visitor = |id: Id| self.people[self.root(id)].who != who;
             let [own, other] = if is_visitor(new) { [new, old] } else { [old, new] };
-            let person = Some(self.root(own)).filter(|_| is_visitor(own));
+            let person = is_visitor(own).then_some(self.root(own));
             if person.is_some() {
                 let is_unlinked = self.family(other).iter().all(|id| self.people[*id].who == who);
                 assert!(is_unlinked, "the reference {who} is linked to two people");

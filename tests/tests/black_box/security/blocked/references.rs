@@ -45,7 +45,7 @@ enum Whom {
 /// The first of these that a call does.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Effect {
-    /// It gives the reference a new key.
+    /// It gives the reference a new key, or brings its fenced one back.
     Creates,
     /// It makes the conversation unreadable.
     Blocks,
@@ -106,7 +106,7 @@ const TABLE: &[Row] = &[
     ("LinkSubject", "visitor", Visitor, [Passes, Fails, Passes, Fails, Fails]),
     ("CreatePrivacyLink", "subject", Visitor, [Passes, Passes, Passes, Fails, Fails]),
     ("OpenCase", "subject", Visitor, [Passes, Passes, Passes, Creates, Creates]),
-    ("PlaceHold", "subject", Visitor, [Passes, Passes, Passes, Fails, Fails]),
+    ("PlaceHold", "subject", Visitor, [Passes, Passes, Passes, Creates, Fails]),
     ("GetHandles", "subject", Visitor, [Passes, Passes, Passes, Fails, Fails]),
     ("OpenBreach", "target", Agent, [Passes, Passes, Passes, Fails, Fails]),
 ];
