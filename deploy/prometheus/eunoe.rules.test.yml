@@ -488,6 +488,22 @@ tests:
       - alertname: EunoeRestoreUnconfirmed
         eval_time: 45m
 
+  - interval: 1m
+    input_series:
+      - series: 'eunoe_backup_unsaved_decisions_age_seconds{job="eunoe", instance="one"}'
+        values: '0 2 1 60 120 180 0'
+    alert_rule_test:
+      - alertname: EunoeDecisionsUnsaved
+        eval_time: 3m
+      - alertname: EunoeDecisionsUnsaved
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: eunoe}
+            exp_annotations:
+              summary: "A restore would undo the erasures, withdrawals and other decisions of the last 3m 0s."
+      - alertname: EunoeDecisionsUnsaved
+        eval_time: 6m
+
   - interval: 1h
     input_series:
       - series: 'eunoe_breach_deadline_left_seconds{job="eunoe", instance="one"}'

@@ -38,6 +38,6 @@ pub use error::{BackupError, FULL};
 pub use listing::{ListedBackupSet, newest_if_damaged};
 pub use manifest::{Header, Part, SetManifest, Shared, SharedPart, sha256};
 pub use s3::{KeyFiles, KeyId, S3Credentials, S3Location, read_secret};
-pub use series::{Base, Removal, Reuse, SeriesContents, SeriesIndex};
+pub use series::{Base, Removal, Reuse, Segment, SegmentName, SeriesContents, SeriesIndex};
 pub use transfer::{Source, Stored, WrittenBackupSet};
 pub use upload_id::UploadId;

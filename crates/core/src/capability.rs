@@ -138,6 +138,8 @@ capabilities! {
         CanonicalReferences,
         /// A deferred erasure has a row.
         Deferrals,
+        /// Decisions are counted, and archived at the backup destination.
+        Archive,
     }
 }
 

@@ -279,6 +279,8 @@ pub(crate) const BRAKE_CHARGES: u8 = 0xb6;
 pub(crate) const CANONICAL_SINCE: u8 = 0xb7;
 /// The request of a deferred erasure, by its target.
 pub(crate) const DEFERRAL: u8 = 0xb8;
+/// Control group: how many decisions the backup destination has. It has one row.
+pub(crate) const ARCHIVE: u8 = 0xb9;
 
 /// Builds a key of `table` from its parts.
 pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {

@@ -17,6 +17,7 @@ pub type Changes = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
 pub struct Txn<'a> {
     view: &'a dyn StateView,
     changes: Changes,
+    writes: u64,
 }
 
 impl<'a> Txn<'a> {
@@ -25,6 +26,7 @@ impl<'a> Txn<'a> {
         Self {
             view,
             changes: Changes::new(),
+            writes: 0,
         }
     }
 
@@ -127,12 +129,19 @@ impl<'a> Txn<'a> {
 
     /// Puts a value.
     pub fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {
+        self.writes += 1;
         self.changes.insert(key, Some(value));
     }
 
     /// Deletes a value.
     pub fn delete(&mut self, key: Vec<u8>) {
+        self.writes += 1;
         self.changes.insert(key, None);
+    }
+
+    /// Returns the number of puts and deletes so far. It includes those of the transaction's earlier commands.
+    pub(crate) fn writes(&self) -> u64 {
+        self.writes
     }
 
     /// Returns the writes to commit.

@@ -50,7 +50,7 @@ pub use group::{
 pub use log_end::LogEnd;
 pub use moment::Moment;
 pub use network::{APPLY_INTERVAL, READER_SPAN};
-pub use node::{Counts, NodeParts, PinnedSnapshot, RaftNode, StoredLog};
+pub use node::{Counts, LoggedEntry, NodeParts, PinnedSnapshot, RaftNode, StoredLog};
 pub use peer::Node;
 pub use rounds::{RoundReceiver, RoundSender, Turn};
 pub use runtime::seed_elections;

@@ -205,11 +205,16 @@ fn report(restored: &restore::Restored) {
         );
     }
     eprintln!(
-        "the key trees are {}, saved {}: erasures requested after that are unknown and must be requested again, \
-         and so must revocations of keys and tokens",
+        "the key trees are {}, with every decision until {}: later erasures, withdrawals and revocations of keys and \
+         tokens are unknown, and must be repeated",
         restored.keys,
         time(restored.keys_saved_ms)
     );
+    if restored.is_archive_cut_short {
+        eprintln!(
+            "THERE WERE LATER DECISIONS: the archive has them, but behind a gap, damage or a root that is lost"
+        );
+    }
     if !restored.passed_over.is_empty() {
         eprintln!(
             "newer key trees were skipped, because no old-cluster node has a share that decrypts them: {}",

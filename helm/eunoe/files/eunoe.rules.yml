@@ -192,6 +192,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "This epoch's key trees are not in the backup destination. No erasure reaches DESTROYED, and a restore would use an older state."
+      - alert: EunoeDecisionsUnsaved
+        expr: min by (job) (eunoe_backup_unsaved_decisions_age_seconds) > 30
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A restore would undo the erasures, withdrawals and other decisions of the last {{ $value | humanizeDuration }}."
       # Which nodes lack the export changes with the node that makes it.
       - alert: EunoeBackupDestinationsDiffer
         expr: min by (job) (eunoe_backup_has_last_export) == 0

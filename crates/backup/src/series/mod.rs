@@ -6,10 +6,12 @@
 //! series/<realm>/<kind>/DAMAGED                 which files a drill has put in doubt, also of other sets
 //! series/<realm>/<kind>/files/<upload>-<hash>   never changed
 //! series/<realm>/<kind>/sets/<upload>_<name>    a manifest, written last and removed first
+//! series/<realm>/keys/log/<segment>             entries of the control group's log, see `archive`
 //! ```
 //!
 //! Only the control group's leader writes and prunes. A set reuses only files of the newest set, which pruning keeps.
 
+mod archive;
 mod names;
 mod objects;
 mod pruning;
@@ -17,6 +19,7 @@ mod pruning;
 mod pruning_test;
 mod writing;
 
+pub use archive::{Segment, SegmentName};
 pub(crate) use names::SetName;
 pub use objects::SeriesIndex;
 pub use pruning::{Removal, SeriesContents};

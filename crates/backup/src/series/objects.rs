@@ -51,7 +51,11 @@ impl Destination {
         Some(realm.join(kind.name()).join(of))
     }
 
-    async fn objects(&self, kind: BackupSetKind, of: &str) -> Result<BTreeMap<String, u64>, BackupError> {
+    pub(super) async fn objects(
+        &self,
+        kind: BackupSetKind,
+        of: &str,
+    ) -> Result<BTreeMap<String, u64>, BackupError> {
         let Some(dir) = self.local_dir(kind, of) else {
             let listed = self.store.list(Some(&self.series_dir(kind, of)));
             let sizes = listed.map_ok(|it| (it.location.filename().unwrap_or_default().to_owned(), it.size));
@@ -138,7 +142,7 @@ impl Destination {
             .await
     }
 
-    async fn delete_objects(
+    pub(super) async fn delete_objects(
         &self,
         kind: BackupSetKind,
         of: &str,

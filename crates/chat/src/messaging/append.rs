@@ -227,7 +227,7 @@ impl ChatService {
         })
     }
 
-    /// Drops the content of a message that was redacted or rectified, because a restore or a recovery may have lost it since.
+    /// Drops the content of a message that was redacted or edited, because a restore or a recovery may have lost it since.
     fn empty_if_removed(
         &self,
         cached: &CachedConversation,
@@ -237,7 +237,9 @@ impl ChatService {
         let has = |entry| ApiResult::Ok(self.journal(cached).first_like(entry)?.is_some());
         let may_be_lost = self.context.incarnation(cached.recovery)? != Incarnation(1);
         if may_be_lost
-            && (has(Entry::Redaction(id, data::RedactionReason::Other))? || has(Entry::Rectification(id, 0))?)
+            && (has(Entry::Redaction(id, data::RedactionReason::Other))?
+                || has(Entry::Rectification(id, 0))?
+                || has(Entry::Edit(id, 0))?)
         {
             message.parts = vec![PartInput {
                 content: PartContent::Text(String::new()),

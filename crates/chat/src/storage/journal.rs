@@ -1,5 +1,5 @@
 //! Records in the control group what was removed or overwritten. A restore can bring back data of any age, but the
-//! control group only from the last export, so its confirmation can repeat those changes.
+//! control group as it was in its last seconds, so its confirmation can repeat those changes.
 //!
 //! An entry has no value, and ends with its conversation, person or tenant.
 
@@ -34,6 +34,8 @@ pub enum Entry {
     Import(MessageId, Incarnation),
     /// What [`Entry::Details`] named when the conversation itself was lost. An import does not set them again.
     FormerDetails,
+    /// A message's last edit by its author had this number.
+    Edit(MessageId, u32),
 }
 
 impl Entry {
@@ -47,6 +49,7 @@ impl Entry {
             Self::Attributes => vec![5],
             Self::Import(file, since) => [&[6][..], &file.0, &since.0.to_be_bytes()].concat(),
             Self::FormerDetails => vec![7],
+            Self::Edit(message, number) => [&[8][..], &message.0, &number.to_be_bytes()].concat(),
         };
         RecordName::new(Collection::Journal, owner, id)
     }
@@ -62,6 +65,7 @@ impl Entry {
             5 => Self::Attributes,
             6 => Self::Import(MessageId(d.array()?), Incarnation(u32::from_be_bytes(d.array()?))),
             7 => Self::FormerDetails,
+            8 => Self::Edit(MessageId(d.array()?), u32::from_be_bytes(d.array()?)),
             unknown => return Err(DecodeError::UnknownTag(unknown)),
         };
         d.finish()?;
@@ -81,17 +85,21 @@ pub struct Journal<'a> {
 }
 
 impl Journal<'_> {
-    /// Only a tenant with rules confirms a restore.
-    fn has_rules(self) -> ApiResult<bool> {
+    /// Stores entries. A tenant's first is binding, because only a tenant with such a write confirms a restore.
+    async fn write(self, writes: Vec<RecordWrite>, is_binding: bool) -> ApiResult<()> {
         let control = self.records.groups.control();
-        Ok(control
+        let confirms = control
             .with_view(|view| control::rights(view, &self.tenant))??
-            .is_some())
+            .is_some();
+        match is_binding || !confirms {
+            true => Box::pin(self.records.write_binding(self.tenant, writes)).await,
+            false => Box::pin(self.records.write_control(self.tenant, writes)).await,
+        }
     }
 
-    /// Whether it has the entries that only a confirmation reads.
+    /// Whether it takes entries.
     pub(crate) fn is_kept(self) -> ApiResult<bool> {
-        Ok(self.has_rules()? && self.records.groups.is_in_use(self.owner)?)
+        Ok(self.records.groups.is_in_use(self.owner)?)
     }
 
     pub(crate) fn write_of(self, entry: Entry) -> ApiResult<RecordWrite> {
@@ -110,18 +118,22 @@ impl Journal<'_> {
             .map_err(Fault::from)?)
     }
 
-    /// Records a change of a message that has taken effect. A tenant without rules needs it too, because a repeated
-    /// import would store a lost message's text again. Its entry is not binding, which would block it after a restore.
+    /// Records a change of a message that has taken effect.
     pub(crate) async fn record(self, entry: Entry) -> ApiResult<()> {
-        let records = self.records;
-        if !records.groups.is_in_use(self.owner)? {
+        if !self.is_kept()? {
             return Ok(());
         }
-        let writes = vec![self.write_of(entry)?];
-        match self.has_rules()? {
-            true => Box::pin(records.write_binding(self.tenant, writes)).await,
-            false => Box::pin(records.write_control(self.tenant, writes)).await,
+        let mut writes = vec![self.write_of(entry)?];
+        let Entry::Edit(message, number) = entry else {
+            return self.write(writes, true).await;
+        };
+        // A node of an earlier release could not read the entry.
+        if !self.records.groups.control().with_view(control::has_archive)?? {
+            return Ok(());
         }
+        let previous = Entry::Edit(message, number.saturating_sub(1)).name(self.owner);
+        writes.extend((number > 1).then(|| RecordWrite::delete(previous, Expected::Any)));
+        self.write(writes, false).await
     }
 
     /// Returns the content of an entry about details or attributes.
@@ -158,7 +170,7 @@ impl Journal<'_> {
         records.write_control(self.tenant, writes).await
     }
 
-    /// Adds to an entry's content. Only a binding write makes a re-key due; any other waits for the next export.
+    /// Adds to an entry's content. A binding write also makes a re-key due.
     pub(super) async fn add(self, entry: Entry, lost: &[(u64, u64)], is_binding: bool) -> ApiResult<()> {
         if lost.is_empty() || !self.is_kept()? {
             return Ok(());
@@ -166,13 +178,10 @@ impl Journal<'_> {
         let stored = self.losses(entry)?;
         let expected = unchanged(stored.as_ref());
         let losses = with_losses(stored.map(|it| it.value).unwrap_or_default(), lost);
-        let records = self.records;
-        let tenant = self.tenant;
-        let writes = vec![records.put(entry.name(self.owner), &[tenant], expected, &losses)?];
-        match is_binding {
-            true => Box::pin(records.write_binding(tenant, writes)).await,
-            false => Box::pin(records.write_control(tenant, writes)).await,
-        }
+        let write = self
+            .records
+            .put(entry.name(self.owner), &[self.tenant], expected, &losses)?;
+        self.write(vec![write], is_binding).await
     }
 }
 
@@ -211,6 +220,7 @@ mod tests {
                 format!("02{body}03"),
             ),
             (Entry::Rectification(message, 258), format!("03{body}00000102")),
+            (Entry::Edit(message, 258), format!("08{body}00000102")),
             (Entry::Details, "04".into()),
             (Entry::Attributes, "05".into()),
             (Entry::FormerDetails, "07".into()),

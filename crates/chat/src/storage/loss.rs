@@ -27,8 +27,6 @@ pub enum Trace<'a> {
     Details(Journal<'a>, &'a [u64]),
     /// It need not: the confirmation derives the loss from a status, a retention rule or an existing entry.
     Derived,
-    /// It does not: an author's earlier words are closer to their edit than a redaction is.
-    AuthorsEdit,
 }
 
 /// A conversation from which a value may be removed.

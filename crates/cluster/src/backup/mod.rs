@@ -5,6 +5,7 @@
 //! One node writes a backup set, and has other nodes upload the groups that it does not store. Data is saved first,
 //! so that every key it is encrypted under is in the key trees saved after it.
 
+pub mod archive;
 pub mod comparison;
 mod directory;
 mod drill;
@@ -39,7 +40,7 @@ use eunoe_keyring::Keyring;
 use eunoe_raft::{GroupHandle, PinnedSnapshot, RaftNode, ReadError};
 use eunoe_types::{ErrorCode, Fault, GroupId, NodeId, Realm, Retry, TimeMs};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
-use tokio::sync::{Mutex, Notify};
+use tokio::sync::{Mutex, Notify, watch};
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::groups::{Groups, RemoteError};
@@ -110,6 +111,8 @@ pub struct Backups {
     /// Allows one backup set of key trees at a time, so that their names are unique. It has the last one that this
     /// process wrote.
     last_keys: Mutex<Option<SetManifest>>,
+    /// The last scheduled key trees that this process has written.
+    newest_keys: watch::Sender<Option<Header>>,
     /// The last manifest of each kind that this process has sent for a scheduled set.
     sent: Mutex<BTreeMap<BackupSetKind, UploadId>>,
     /// Allows one drill at a time.
@@ -142,6 +145,7 @@ impl Backups {
             parts,
             create_lock: Mutex::new(()),
             last_keys: Mutex::default(),
+            newest_keys: watch::Sender::default(),
             sent: Mutex::default(),
             drilling: Arc::default(),
             look_again: Notify::new(),

@@ -175,6 +175,9 @@ metrics! {
         KEYS_EXPORTED = ("eunoe_key_trees_exported", Kind::Gauge, "1", [], "1 if the current epoch's key trees are in the backup destination; \
              no erasure reaches DESTROYED while it is 0. Reported only if the \
              cluster uses backups");
+        UNSAVED_DECISIONS_AGE = ("eunoe_backup_unsaved_decisions_age_seconds", Kind::Gauge, "s", [], "Age of the oldest erasure, withdrawal or other decision that the \
+             backup destination lacks, or 0. Reported only if the cluster uses \
+             backups");
         HAS_LAST_EXPORT = ("eunoe_backup_has_last_export", Kind::Gauge, "1", [], "1 if this node's backup destination has the last export of \
              the key trees; 0 if the nodes' destinations differ or files were \
              lost. Absent while that is unknown");

@@ -3,6 +3,7 @@
 use eunoe_types::{DecodeError, Encoder, ErasureId, NodeId, Realm, TimeMs, limits};
 
 use super::audit::command::AuditCommand;
+use super::backup::archive::RecordArchive;
 use super::backup::sets::{RecordBackup, StartIncarnation};
 use super::backup::vault_copies::ReportVaultCopy;
 use super::custody::attestation::{
@@ -134,6 +135,8 @@ pub enum Command<'a> {
     RegisterKeys(RegisterKeys),
     /// Records that a backup set is complete and durable.
     RecordBackup(RecordBackup),
+    /// Records that the log up to an entry is durable outside the cluster.
+    RecordArchive(RecordArchive),
     /// A node reports whether its configuration has a backup destination. If it has, backups are enabled.
     ReportDestination(NodeId, bool),
     /// A node offers a copy of its vault for the backups, or declines to.
@@ -229,6 +232,7 @@ variants! {
         41 => StartIncarnation(start),
         42 => ResetPurged(erasures: List(limits::EPOCH_ERASURES_MAX)),
         43 => AdmitRecovery { time, node },
+        44 => RecordArchive(archive),
         50 => ReplaceLogKey,
         60 => RotateRoot(epoch),
         70 => Suspend(suspension),

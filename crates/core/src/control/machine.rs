@@ -2,7 +2,7 @@
 
 use eunoe_types::{Fault, LogPosition};
 
-use super::backup::apply::{rule, sets, vault_copies};
+use super::backup::apply::{archive, rule, sets, vault_copies};
 use super::command::Command;
 use super::custody::apply::grant::grant;
 use super::custody::apply::{holder, node_keys, rotation, seal, share_keys};
@@ -28,6 +28,7 @@ impl Machine for ControlMachine {
     fn apply(&self, txn: &mut Txn<'_>, at: LogPosition, command: &[u8]) -> Result<Applied, Fault> {
         let decoded = Command::decode(command)?;
         let effects = effects_of(txn, &decoded)?;
+        let writes_before = txn.writes();
         let answer = match &decoded {
             Command::StagePages { attempt, pages } => stage_pages(txn, *attempt, pages)?,
             Command::Genesis(genesis) => apply_genesis(txn, genesis)?,
@@ -62,6 +63,7 @@ impl Machine for ControlMachine {
             Command::ReplaceLogKey => log_key::replace(txn)?,
             Command::CancelErasure(cancellation) => cancel::cancel(txn, at, cancellation)?,
             Command::RecordBackup(new) => sets::record(txn, new)?,
+            Command::RecordArchive(new) => archive::record(txn, at, new)?,
             Command::ReportDestination(node, has) => rule::report(txn, *node, *has)?,
             Command::ReportVaultCopy(report) => vault_copies::report(txn, at, report)?,
             Command::DisableBackups => rule::disable(txn)?,
@@ -90,6 +92,10 @@ impl Machine for ControlMachine {
             Command::Brake(change) => brake::apply(txn, at, change)?,
             Command::Leaders(change) => leaders::apply(txn, change)?,
         };
+        // A retry that changes nothing is no new decision.
+        if answer.is_ok() && txn.writes() > writes_before {
+            archive::count(txn, &decoded)?;
+        }
         Ok(Applied {
             effects: if answer.is_ok() { effects } else { Vec::new() },
             reply: answer.unwrap_or_else(Reply::Rejected).encode(),
@@ -114,7 +120,7 @@ fn effects_of(txn: &Txn<'_>, command: &Command<'_>) -> Result<Vec<Effect>, Fault
     {
         return Ok(vec![Effect::StatusesChanged]);
     }
-    if let Command::Ledger(_) | Command::Audit(_) = command {
+    if let Command::Ledger(_) | Command::Audit(_) | Command::RecordArchive(_) = command {
         return Ok(Vec::new());
     }
     if let Command::CreateKeys { keys, .. } = command {

@@ -37,6 +37,7 @@ mod visibility;
 
 pub use audit::batch::{AUDIT_BATCH_BYTES_MAX, AuditBatch, AuditHead, audit_batches, audit_head};
 pub use audit::command::AuditCommand;
+pub use backup::archive::{ArchiveRow, RecordArchive, has_archive, saved_index};
 pub use backup::rule::{
     awaits_export, nodes_by_destination, oldest_retained_epoch, reported_destination, uses_backups,
 };

@@ -1,13 +1,31 @@
 //! Whether backups are made, and what a restore could use.
 
 use eunoe_proto::accountability::Finding;
-use eunoe_proto::cluster::{GetStatusResponse as Status, Node, Survival};
+use eunoe_proto::cluster::{BackupStatus, GetStatusResponse as Status, Node, Survival};
 use eunoe_rights::accountability::reports::finding::Check;
 
 use super::members;
 
 /// Age from which the newest data backup gets a warning.
 const BACKUP_MS: u64 = 2 * 86_400_000;
+
+/// Age from which an unsaved decision is a failure. The alert has the same limit.
+const UNSAVED_MS: u64 = 30_000;
+
+/// Checks that a restore would undo no decision but those of the last seconds.
+fn decisions(check: &mut Check, backups: &BackupStatus, now_ms: u64) {
+    let age_ms = backups.unsaved_since_ms.map(|since| now_ms.saturating_sub(since));
+    if let Some(age_ms) = age_ms.filter(|age_ms| *age_ms > UNSAVED_MS) {
+        check.fail(
+            format!(
+                "A restore would undo the erasures, withdrawals and other decisions of the last {} seconds: {} in all.",
+                age_ms / 1_000,
+                backups.unsaved_decisions
+            ),
+            "Check that the control group's leader reaches the backup destination.",
+        );
+    }
+}
 
 /// Checks that the destination has something to restore.
 fn restorable(check: &mut Check, survival: &Survival, now_ms: u64) {
@@ -87,7 +105,8 @@ pub(super) fn backups(status: &Status, survival: &Survival, now_ms: u64) -> Vec<
         ),
         Some(_) => {}
     }
-    if status.backups.is_some() {
+    if let Some(backups) = &status.backups {
+        decisions(&mut check, backups, now_ms);
         restorable(&mut check, survival, now_ms);
     }
     for id in status
@@ -118,7 +137,7 @@ pub(super) fn backups(status: &Status, survival: &Survival, now_ms: u64) -> Vec<
 #[cfg(test)]
 mod tests {
     use eunoe_proto::accountability::Severity;
-    use eunoe_proto::cluster::{BackupStatus, Group};
+    use eunoe_proto::cluster::Group;
 
     use super::*;
 

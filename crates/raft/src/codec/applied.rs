@@ -72,8 +72,12 @@ pub fn applied_position(bytes: &[u8]) -> Result<Option<LogPosition>, DecodeError
 /// during a membership change.
 pub fn applied_voters(bytes: &[u8]) -> Result<Vec<Vec<NodeId>>, DecodeError> {
     let (_, members) = decode_applied(bytes)?;
-    let configs = members.membership().get_joint_config().iter();
-    Ok(configs
+    Ok(voters_of(members.membership()))
+}
+
+pub(crate) fn voters_of(membership: &Membership) -> Vec<Vec<NodeId>> {
+    let configs = membership.get_joint_config().iter();
+    configs
         .map(|config| config.iter().copied().map(NodeId).collect())
-        .collect())
+        .collect()
 }

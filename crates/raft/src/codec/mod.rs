@@ -22,7 +22,7 @@ use eunoe_types::{DecodeError, Decoder, Encoder};
 pub(crate) use append::{
     ENTRIES_MAX, conflict, decode_append, decode_append_result, encode_append, encode_append_result,
 };
-pub(crate) use applied::{RECOVERY_STEP, decode_applied, encode_applied, first_applied};
+pub(crate) use applied::{RECOVERY_STEP, decode_applied, encode_applied, first_applied, voters_of};
 pub use applied::{applied_end, applied_position, applied_voters, recovered_applied, single_member_applied};
 pub(crate) use entry::{decode_entry, encode_entry};
 pub(crate) use frame::{

@@ -176,7 +176,7 @@ impl RightsService {
     pub(crate) fn subject_status(&self, tenant: Kid, kid: Kid) -> ApiResult<SubjectStatus> {
         let family = self.family(tenant, &[kid])?;
         let Member { status, written, .. } = family.first();
-        let export = self.context.groups.control().with_view(control::last_export)??;
+        let saved = self.context.groups.control().with_view(control::saved_index)??;
         let is_visitor = |member: &&Member| member.status.person[..] == kid.0;
         let mut report = SubjectStatus {
             decisions: status
@@ -191,8 +191,7 @@ impl RightsService {
             linked: !status.person.is_empty(),
             linked_visitors: u32::try_from(family.members.iter().filter(is_visitor).count())
                 .unwrap_or(u32::MAX),
-            backed_up: export
-                .is_some_and(|export| written.is_none_or(|written| written.epoch < export.epoch)),
+            backed_up: saved.is_some_and(|saved| written.is_none_or(|written| written.index <= saved)),
         };
         let rules = self.gate.rules(tenant)?;
         for decision in &mut report.decisions {

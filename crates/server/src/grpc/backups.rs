@@ -122,7 +122,10 @@ pub(super) fn status(view: &dyn StateView) -> Result<Option<proto::BackupStatus>
     let copies = control::VaultCopies::read(view)?;
     let mut uncopied = control::root(view)?.map_or_else(Vec::new, |root| root.sharing.holders);
     uncopied.retain(|node| copies.is_offered && !copies.exported.contains(node));
+    let archive = control::ArchiveRow::read(view)?;
     Ok(Some(proto::BackupStatus {
+        unsaved_decisions: archive.unsaved(),
+        unsaved_since_ms: (archive.unsaved() > 0).then_some(archive.unsaved_since.0),
         uses_vault_copies: copies.may_suffice(),
         vault_copies_exported: copies.is_offered && copies.exported.len() >= copies.threshold,
         without_vault_copy: uncopied.into_iter().map(|node| node.0).collect(),

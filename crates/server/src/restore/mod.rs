@@ -16,6 +16,7 @@
 //! share, and a rerun starts from scratch, leaving nothing of the earlier attempt. After that, the
 //! old-cluster nodes destroy their shares, and a rerun continues with that step.
 
+mod archive;
 mod backup_sets;
 mod error;
 pub mod hand_over;
@@ -33,7 +34,7 @@ use std::sync::Arc;
 
 use self::old_cluster::ShareSource;
 use self::trees::OfferedShare;
-use eunoe_backup::{Destination, SetManifest};
+use eunoe_backup::{Destination, Header, SetManifest};
 use eunoe_cluster::config::{Config, VaultConfig};
 use eunoe_cluster::node_error::NodeError;
 use eunoe_cluster::signing::attester::Signer;
@@ -105,9 +106,12 @@ pub struct Restored {
     pub spread: bool,
     /// Name of the key trees.
     pub keys: String,
-    /// When the key trees were saved, in milliseconds since 1970. Erasures requested after that are unknown
-    /// and must be requested again.
+    /// When the key trees or the archive that continues them were saved, in milliseconds since 1970. Later decisions
+    /// are unknown.
     pub keys_saved_ms: u64,
+    /// Whether the archive has later decisions, which could not be replayed.
+    #[serde(default)]
+    pub is_archive_cut_short: bool,
     /// Newer key trees that were skipped, because no old-cluster node has a share that decrypts them.
     pub passed_over: Vec<String>,
     /// Data backup sets with a later date than the restored one.
@@ -223,6 +227,7 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
     let SelectedKeyTrees {
         set: keys,
         mut offline,
+        replayed,
         root,
         slot,
         holders,
@@ -231,7 +236,11 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
         voters,
         passed_over,
     } = trees;
-    let data = backup_sets::newest_of(sets.data, &keys.0.header, &offline.view())?;
+    let restored_keys = Header {
+        control_index: offline.index(),
+        ..keys.0.header
+    };
+    let data = backup_sets::newest_of(sets.data, &restored_keys, &offline.view())?;
     backup_sets::check_age(&data.0, context.options.at_ms)?;
     let mut skipped_data = sets.data_names;
     skipped_data.retain(|name| *name > data.0.header.name());
@@ -275,7 +284,8 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
         keys: keys.0.header.name(),
         at_ms: context.options.at_ms,
         data_saved_ms: data.0.saved().0,
-        keys_saved_ms: keys.0.header.created.0,
+        keys_saved_ms: keys.0.header.created.max(replayed.saved.unwrap_or_default()).0,
+        is_archive_cut_short: replayed.is_cut_short,
         spread: context.options.spread,
         passed_over,
         skipped_data,

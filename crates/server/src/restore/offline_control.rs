@@ -18,7 +18,7 @@ use eunoe_crypto::{KeyArena, RootKey};
 use eunoe_keyring::{
     Keyring, KeyringLimits, ShareCombiner, VerifyError, root_commitments, share_among, sharing_params,
 };
-use eunoe_raft::Node;
+use eunoe_raft::{LoggedEntry, Node};
 use eunoe_store::{RocksState, StateEngine as _};
 use eunoe_types::{BootId, Fault, GroupId, LogPosition, NodeId, TimeMs, limits};
 use eunoe_vault::Slot;
@@ -34,6 +34,8 @@ pub(super) struct OfflineControl {
     engine: RocksState,
     index: u64,
     node: (NodeId, Node),
+    /// The old cluster's voters, once an entry is replayed.
+    replayed_voters: Option<Vec<Vec<NodeId>>>,
 }
 
 impl OfflineControl {
@@ -43,6 +45,7 @@ impl OfflineControl {
             engine,
             index,
             node: (id, node),
+            replayed_voters: None,
         }
     }
 
@@ -60,8 +63,11 @@ impl OfflineControl {
     }
 
     /// Returns the control group's voters, before and after any membership change in progress. Until a
-    /// command is applied here, these are the voters at the time of the backup.
+    /// command is proposed here, these are the voters at the time of the backup.
     pub(super) fn voters(&self) -> Result<Vec<Vec<NodeId>>, Fault> {
+        if let Some(voters) = &self.replayed_voters {
+            return Ok(voters.clone());
+        }
         let applied = self.engine.applied()?.unwrap_or_default();
         Ok(eunoe_raft::applied_voters(&applied)?)
     }
@@ -70,12 +76,23 @@ impl OfflineControl {
         self.engine.view()
     }
 
-    fn propose(&mut self, command: &[u8]) -> Result<(), RestoreError> {
-        self.index += 1;
-        let at = LogPosition {
-            term: 0,
-            index: self.index,
-        };
+    /// The index of the last entry.
+    pub(super) fn index(&self) -> u64 {
+        self.index
+    }
+
+    /// Applies the old cluster's next entry, whether or not that accepted its command.
+    pub(super) fn replay(&mut self, entry: LoggedEntry) -> Result<(), Fault> {
+        self.replayed_voters = Some(entry.voters.map_or_else(|| self.voters(), Ok)?);
+        self.index = entry.position.index;
+        if let Some(command) = entry.command {
+            self.apply(entry.position, &command)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the encoded reply.
+    fn apply(&self, at: LogPosition, command: &[u8]) -> Result<Vec<u8>, Fault> {
         let (changes, reply) = {
             let view = self.engine.view();
             let mut txn = Txn::new(&view);
@@ -83,8 +100,18 @@ impl OfflineControl {
             (txn.into_changes(), applied.reply)
         };
         let (id, node) = self.node.clone();
-        let position = eunoe_raft::single_member_applied(self.index, id, node).map_err(Fault::from)?;
+        let position = eunoe_raft::single_member_applied(at.index, id, node)?;
         self.engine.commit(changes, &position)?;
+        Ok(reply)
+    }
+
+    fn propose(&mut self, command: &[u8]) -> Result<(), RestoreError> {
+        self.index += 1;
+        let at = LogPosition {
+            term: 0,
+            index: self.index,
+        };
+        let reply = self.apply(at, command)?;
         match Reply::decode(&reply).map_err(Fault::from)? {
             Reply::Rejected(rejection) => Err(RestoreError::Refused(rejection)),
             Reply::Done | Reply::Keys(_) | Reply::Erasure { .. } => Ok(()),

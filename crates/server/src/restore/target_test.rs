@@ -25,6 +25,7 @@ fn restored() -> Restored {
         at_ms: None,
         data_saved_ms: 1_700_000_000,
         keys_saved_ms: 1_700_000_001,
+        is_archive_cut_short: false,
         skipped_data: Vec::new(),
         passed_over: Vec::new(),
         spoke: Vec::new(),

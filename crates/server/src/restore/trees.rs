@@ -12,6 +12,7 @@ use eunoe_store::{RocksStates, StateFactory as _};
 use eunoe_types::{GroupId, NodeId};
 use eunoe_vault::Slot;
 
+use super::archive::{self, Replayed, Until};
 use super::backup_sets::Set;
 use super::offline_control::OfflineControl;
 use super::old_cluster::{self, OldClusterNode, ProbeResult};
@@ -22,6 +23,8 @@ pub(super) struct SelectedKeyTrees {
     pub(super) set: Set,
     /// The control group state that contains them.
     pub(super) offline: OfflineControl,
+    /// What the archive has added to that.
+    pub(super) replayed: Replayed,
     /// Their root.
     pub(super) root: RootRow,
     /// The vault slot of the root's shares.
@@ -108,17 +111,24 @@ pub(super) async fn choose(
     let mut passed_over = Vec::new();
     let mut offered = None::<BTreeSet<u64>>;
     let mut rolled_back = None;
-    for set in sets {
+    let attempts = sets
+        .iter()
+        .flat_map(|set| [(set, Until::End), (set, Until::NextEpoch)]);
+    let mut is_in_later_epoch = false;
+    for (set, until) in Vec::from_iter(attempts) {
         let header = set.0.header;
-        if offered
+        let is_offered = offered
             .as_ref()
-            .is_some_and(|epochs| !epochs.contains(&header.epoch))
-        {
+            .is_none_or(|epochs| epochs.contains(&header.epoch));
+        let is_repeated = until == Until::NextEpoch && !is_in_later_epoch;
+        if !is_offered || is_repeated {
             continue;
         }
-        let offline = load_control_state(context, states, node, &set).await?;
+        let mut offline = load_control_state(context, states, node, set).await?;
+        let replayed = archive::replay(context.destination, &mut offline, until).await?;
         let root = control::root(&offline.view())?.ok_or(RestoreError::Damaged("it has no root"))?;
         let epoch = control::epoch(&offline.view())?.ok_or(RestoreError::Damaged("it has no epoch"))?;
+        is_in_later_epoch = epoch.epoch > header.epoch;
         let slot = custodian::slot_of(&epoch)?;
         let is_admitted = |node: &control::NodeRow| node.state.is_admitted();
         let mut probed =
@@ -150,16 +160,19 @@ pub(super) async fn choose(
                     others,
                     is_behind: is_behind(&known.collect(), slot, &offers),
                     voters,
-                    set,
+                    set: set.clone(),
                     offline,
+                    replayed,
                     root,
                     slot,
                     passed_over,
                 });
             }
             ShareSufficiency::Undetermined => return Err(too_few(&needed, &offers)),
+            // No vault retains the share of a root without an export, so the set's own may be needed.
+            ShareSufficiency::Insufficient if is_in_later_epoch => continue,
             ShareSufficiency::Insufficient => {
-                rolled_back = skip(&set, &root, &offers)
+                rolled_back = skip(set, &root, &offers)
                     .map(|node| (genesis, node))
                     .or(rolled_back);
                 passed_over.push(header.name());

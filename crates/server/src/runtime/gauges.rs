@@ -113,6 +113,7 @@ fn observe_replicas(shared: &Arc<NodeContext>) {
 
 fn observe_backups(shared: &Arc<NodeContext>) {
     of_node(shared, &metrics::KEYS_EXPORTED, observe_export);
+    of_node(shared, &metrics::UNSAVED_DECISIONS_AGE, observe_unsaved);
     of_node(shared, &metrics::HAS_LAST_EXPORT, |shared, observed| {
         if let Some(has) = shared.has_last_export() {
             observed.set(f64::from(u8::from(has)), &[]);
@@ -330,6 +331,22 @@ fn observe_export(shared: &NodeContext, observed: &Observed<'_>) {
     let _result = group.with_view(|view| {
         if key_export::can_export(shared) || control::uses_backups(view)? {
             observed.set(f64::from(u8::from(!control::awaits_export(view, true)?)), &[]);
+        }
+        Ok::<_, Fault>(())
+    });
+}
+
+/// Reports for how long the oldest unsaved decision has waited, if the cluster uses backups.
+fn observe_unsaved(shared: &NodeContext, observed: &Observed<'_>) {
+    let Some(group) = shared.group(GroupId::CONTROL) else {
+        return;
+    };
+    let _result = group.with_view(|view| {
+        let row = control::ArchiveRow::read(view)?;
+        if control::uses_backups(view)? {
+            let age_ms = env::now().0.saturating_sub(row.unsaved_since.0);
+            let age = std::time::Duration::from_millis(if row.unsaved() > 0 { age_ms } else { 0 });
+            observed.set(age.as_secs_f64(), &[]);
         }
         Ok::<_, Fault>(())
     });

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use eunoe_chat::gate::PolicyGate;
-use eunoe_cluster::backup::{Backups, comparison, key_export, schedule};
+use eunoe_cluster::backup::{Backups, archive, comparison, key_export, schedule};
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::env;
 use eunoe_cluster::health::HealthState;
@@ -181,6 +181,7 @@ pub(super) async fn clients(
                 Arc::clone(&backups),
             ));
             shared.spawn(schedule::run(Arc::clone(&backups)));
+            shared.spawn(archive::run(Arc::clone(&backups)));
             shared.spawn(key_export::export(Arc::clone(shared), backups));
         }
         shared.spawn(publisher::publish(Arc::clone(transparency_log)));

@@ -8,6 +8,8 @@ use serde_json::{Value, json};
 pub fn to_json(backups: &BackupStatus, nodes: &[Node]) -> Value {
     json!({
         "awaits_export": backups.awaits_export,
+        "unsaved_decisions": backups.unsaved_decisions,
+        "unsaved_since_ms": backups.unsaved_since_ms,
         "with_destination": backups.with_destination,
         "without_destination": backups.without_destination,
         "uses_vault_copies": backups.uses_vault_copies,

@@ -258,13 +258,14 @@ fn documented() -> Vec<DocumentedMetric> {
 /// fenced, no invariant is violated, no reload fails, no vault is rolled back, no cosignature is missed, no
 /// receipt is incomplete, no address exceeds its connection limit, no legal basis of the placement expires,
 /// no breach is open, and there is no backup destination to export to.
-const ONLY_IF_IT_HAPPENS: [&str; 17] = [
+const ONLY_IF_IT_HAPPENS: [&str; 18] = [
     "eunoe_backup_copy_failures_total",
     "eunoe_backup_interval_seconds",
     "eunoe_backup_uploaded_bytes_total",
     "eunoe_backup_data_age_seconds",
     "eunoe_breach_deadline_left_seconds",
     "eunoe_key_trees_exported",
+    "eunoe_backup_unsaved_decisions_age_seconds",
     "eunoe_backup_has_last_export",
     "eunoe_invariant_violations_total",
     "eunoe_connections_over_limit_total",

@@ -2,6 +2,7 @@
 //! one incarnation at a time.
 
 mod absent;
+pub(crate) mod archive;
 mod different_destinations;
 mod drills;
 mod healing;
@@ -146,6 +147,8 @@ async fn e6_backup_from_before_an_erasure_restores_all_but_the_erased_person() {
     let carl = create_chat(&client, "carl").await;
     let auditor = Auditor::of(&world).await;
     world.cluster.stop().await;
+    // Without the archive, the auditor knows more than the restore.
+    archive::lose_segments(world.temp_dir.path());
 
     assert_old_key_trees_are_useless(&world, &before).await;
     let mut new = restore_from_two_vaults(&world, &data).await;

@@ -8,7 +8,7 @@ mod journeys;
 mod lagging;
 mod masking;
 mod moving;
-mod restore;
+pub(crate) mod restore;
 mod restored_values;
 
 use eunoe_tests::cluster::Cluster;

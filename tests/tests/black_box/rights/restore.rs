@@ -7,12 +7,13 @@ use eunoe_tests::wait::until_true;
 
 use crate::common::tenant::{Tenant, until_upgraded};
 use crate::erasure::SHORT_LEASE;
+use crate::restore::archive::lose_segments;
 use crate::restore::to_directory;
 use crate::restore::world::{HandOverProcess, NewNode};
 
 const WITHDRAW: &str = "consent withdraw anna --purpose marketing";
 
-pub(super) async fn start(directory: &Path, arguments: &'static [&'static str]) -> Cluster {
+pub(crate) async fn start(directory: &Path, arguments: &'static [&'static str]) -> Cluster {
     let cluster = Cluster::start_with(Setup {
         arguments,
         tables: to_directory(&directory.join("sets")),
@@ -24,7 +25,7 @@ pub(super) async fn start(directory: &Path, arguments: &'static [&'static str]) 
 }
 
 /// Makes a backup and returns the name of its data set.
-pub(super) async fn back_up(cluster: &Cluster) -> String {
+pub(crate) async fn back_up(cluster: &Cluster) -> String {
     let backup = cluster
         .cli(&["cluster", "backup", "--role", "operator"])
         .await
@@ -33,7 +34,7 @@ pub(super) async fn back_up(cluster: &Cluster) -> String {
 }
 
 /// Restores a data set of a cluster that is down, and waits until the new node serves.
-pub(super) async fn restore(cluster: &Cluster, data: &str) -> NewNode {
+pub(crate) async fn restore(cluster: &Cluster, data: &str) -> NewNode {
     let mut node = NewNode::configure(cluster, 5, &[]);
     let mut holders = Vec::new();
     for holder in cluster.nodes() {
@@ -107,9 +108,10 @@ async fn nothing_is_served_after_a_lost_withdrawal_until_the_restore_is_confirme
     let data = back_up(&cluster).await;
     for tenant in [&repeated, &voided] {
         tenant.run(WITHDRAW).await;
-        assert_eq!(tenant.run("subject show anna").await["backed_up"], false);
     }
     cluster.kill_all().await;
+    // The cluster is lost before the archive has the withdrawals.
+    lose_segments(directory.path());
 
     let node = restore(&cluster, &data).await;
     for tenant in [&mut repeated, &mut voided, &mut plain] {

@@ -156,12 +156,13 @@ impl ChatService {
             // Release the keys first: waiting for a quorum may take a long time.
             drop((tenant, keys));
             let operation = self.edit_operation(&cached, &target, id, &input, &sections, attachments)?;
-            let entry = Entry::Rectification(target.row.id, target.row.revision_state.edits() + 1);
-            let trace = match input.author.is_none() || sections.iter().any(|it| target.lacks_owner(&it.refs))
+            let number = target.row.revision_state.edits() + 1;
+            let entry = match input.author.is_none() || sections.iter().any(|it| target.lacks_owner(&it.refs))
             {
-                true => Trace::Message(self.journal(&cached), entry),
-                false => Trace::AuthorsEdit,
+                true => Entry::Rectification(target.row.id, number),
+                false => Entry::Edit(target.row.id, number),
             };
+            let trace = Trace::Message(self.journal(&cached), entry);
             self.note_edit(tenant_id, caller, &cached, &target, &sections)
                 .await?;
             let reply = loss.commit(operation, trace, unkept).await?;
@@ -211,12 +212,12 @@ impl ChatService {
         input: &Revision,
         ack: EditAck,
     ) -> ApiResult<EditAck> {
-        if input.author.is_none() || !PartInput::all_about(&input.parts).is_empty() {
-            let recorded = self
-                .journal(cached)
-                .record(Entry::Rectification(ack.id, ack.number));
-            recorded.await.map_err(ApiError::after_the_effect)?;
-        }
+        let entry = match input.author.is_none() || !PartInput::all_about(&input.parts).is_empty() {
+            true => Entry::Rectification(ack.id, ack.number),
+            false => Entry::Edit(ack.id, ack.number),
+        };
+        let recorded = self.journal(cached).record(entry).await;
+        recorded.map_err(ApiError::after_the_effect)?;
         Ok(ack)
     }
 

@@ -249,6 +249,7 @@ impl Backups {
         let written = self
             .publish(header, upload, vec![(part, shared)], Vec::new())
             .await?;
+        self.newest_keys.send_replace(Some(header));
         self.remember_volume().await;
         Ok(CreatedBackup { header, written })
     }

@@ -94,6 +94,7 @@ pub(crate) fn check_row(
         table::BRAKE..=table::HOLDS_SHORTENED | table::BRAKE_CHARGES => brake(table, value)?,
         table::VISIBILITY_JOURNAL => Decoder::new(value).finish()?,
         table::LAST_VISIBILITY_CHANGE => drop(index_of(value)?),
+        table::ARCHIVE => drop(super::ArchiveRow::decode(value)?),
         table::VAULT_COPY => drop(VaultCopyRow::decode(value)?),
         table::BACKUPS_ENABLED => Decoder::new(value).finish()?,
         table::RECOVERY => recovery(pass, view, key)?,

@@ -105,6 +105,7 @@ impl RightsService {
                         replay.report.repeated_removals += u64::from(is_repeated);
                     }
                     Entry::Redaction(message, reason) => replay.redaction(&id, message, reason).await?,
+                    Entry::Edit(message, number) => replay.edit(&id, message, number).await?,
                     Entry::Rectification(message, number) => {
                         replay.rectification(&id, message, number).await?
                     }
@@ -190,6 +191,16 @@ impl Replay<'_> {
             self.report.repeated_redactions += u64::from(self.redact(id, seq, reason).await?);
         }
         Ok(())
+    }
+
+    /// Redacts content that is older than its author's edit. The newer content is lost.
+    async fn edit(&mut self, id: &ConversationId, message: MessageId, number: u32) -> ApiResult<()> {
+        match self.find(id, message).await? {
+            Some((_, state)) if state.edits() < number => {
+                self.redaction(id, message, RedactionReason::Other).await
+            }
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// Redacts and reports content that is older than its rectification. The corrected content is lost.

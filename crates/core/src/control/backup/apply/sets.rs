@@ -3,6 +3,7 @@
 use eunoe_types::{Fault, LogPosition};
 
 use super::old_shares;
+use crate::control::backup::archive::ArchiveRow;
 use crate::control::backup::sets::{BackupSetKind, ExportRow, RecordBackup, StartIncarnation};
 use crate::control::custody::apply::seal;
 use crate::control::epoch;
@@ -108,5 +109,6 @@ pub(crate) fn start_incarnation(
     purge::reset_summary(txn)?;
     replicas::apply::reset(txn)?;
     txn.delete(ExportRow::key());
+    txn.delete(ArchiveRow::key());
     lifecycle::admit(txn, &new.node, new.time, None)
 }

@@ -109,6 +109,7 @@ impl ExposureModel {
             | Command::ReportVaultCopy(_)
             | Command::Brake(_)
             | Command::Leaders(_)
+            | Command::RecordArchive(_)
             | Command::Egress(_) => {}
         }
     }
