@@ -11,7 +11,7 @@ use eunoe_cluster::node_error::NodeError;
 use eunoe_core::control::{self, KeyState};
 use eunoe_core::record::{Expected, RecordWrite};
 use eunoe_proto::peer::FlushLedgerRequest;
-use eunoe_types::{Bucket, Fault, GroupId, Kid, TenantId};
+use eunoe_types::{Bucket, Fault, GroupId, Kid, NodeId, TenantId};
 use futures::future::{FutureExt as _, join_all};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use tokio::time::Instant;
@@ -207,18 +207,32 @@ impl AccessLedger {
         let flushes = nodes.into_iter().map(async |node| {
             let is_flushed = match node == control.node_id() {
                 true => self.buffer.flushed_with_counts().await,
-                false => {
-                    let peers = &self.context.peers;
-                    peers
-                        .flush_ledger(node, FlushLedgerRequest {}, FLUSH_TIMEOUT)
-                        .await
-                        .is_ok()
-                }
+                false => self.flush_peer(node).await,
             };
             (!is_flushed).then_some(node)
         });
         let unconfirmed = join_all(flushes).await.into_iter().flatten().collect();
         self.context.barrier_of_all().await?;
         Ok(control.with_view(|view| Flushed::read(view, unconfirmed))??)
+    }
+
+    /// Makes the other nodes that have served reads store them. A node calls this before it stops, because they may have
+    /// no quorum afterwards.
+    pub async fn flush_peers(&self) -> ApiResult<()> {
+        let control = self.context.groups.control();
+        let runs = control.with_view(control::open_runs)??;
+        let mut nodes = Vec::from_iter(runs.iter().map(|(run, _)| run.node));
+        nodes.retain(|node| *node != control.node_id());
+        join_all(nodes.into_iter().map(|node| self.flush_peer(node))).await;
+        Ok(())
+    }
+
+    /// Returns whether the node has confirmed.
+    async fn flush_peer(&self, node: NodeId) -> bool {
+        let flushed = self
+            .context
+            .peers
+            .flush_ledger(node, FlushLedgerRequest {}, FLUSH_TIMEOUT);
+        flushed.await.is_ok()
     }
 }

@@ -25,7 +25,7 @@ pub(super) async fn finish(shared: &NodeContext, ledger: &AccessLedger) -> Resul
         ledger.flush_ledger().await.ok()?;
         Some(ledger.finish_run().await)
     });
-    let Ok(Some(run)) = finished.await else {
+    let Ok(Some(run)) = tokio::join!(finished, timeout(LAST_FLUSH, ledger.flush_peers())).0 else {
         tracing::warn!("the last reads could not be stored in the access ledger");
         return Ok(());
     };

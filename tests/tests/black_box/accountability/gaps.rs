@@ -48,7 +48,8 @@ async fn a_crash_is_a_gap_in_listings_exports_and_reports_and_a_clean_stop_is_no
     }
     cluster.terminate(2).await;
     assert!(gaps(&cluster).await.is_empty());
-    // The last node has no quorum with which to close its run.
+    // The last node has no quorum with which to store this read, or to close its run.
+    tenant.run("subject get anna --node 1").await;
     cluster.terminate(3).await;
     cluster.terminate(1).await;
     cluster.restart(&[1, 2, 3]).await;
