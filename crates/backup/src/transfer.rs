@@ -37,7 +37,7 @@ pub struct Source<'a> {
 /// What the destination already has of a new backup set.
 #[derive(Debug, Default)]
 pub struct Stored<'a> {
-    /// The parts that other nodes have uploaded.
+    /// The parts that are uploaded.
     pub parts: Vec<Part>,
     /// An earlier backup set. The files that it has too are copied within the destination, without being read.
     pub earlier: Option<&'a SetManifest>,
@@ -104,10 +104,15 @@ impl Destination {
             && self.size_of(&dir.join(MANIFEST)).await?.is_none())
     }
 
-    /// Uploads one group of a backup set of data that another node has started.
-    pub async fn write_part(&self, name: &str, source: &Source<'_>) -> Result<(), BackupError> {
+    /// Uploads one group of a backup set of data that has been started.
+    pub async fn write_part(
+        &self,
+        name: &str,
+        source: &Source<'_>,
+        progress: &(dyn Fn(u64) + Send + Sync),
+    ) -> Result<(), BackupError> {
         let set = self.set_dir(BackupSetKind::Data, name);
-        self.send_part(&set, source, &BTreeSet::new(), &|_| ()).await
+        self.send_part(&set, source, &BTreeSet::new(), progress).await
     }
 
     async fn send_part(

@@ -2,11 +2,11 @@
 //! (docs/design/erasure.md#backup-and-restore). Submodules export key trees, prune old sets and run the
 //! restore drill.
 //!
-//! One node writes a backup set, and has other nodes upload the groups that it does not store. Data is saved first,
-//! so that every key it is encrypted under is in the key trees saved after it.
+//! Data is saved first, so that every key it is encrypted under is in the key trees saved after it.
 
 pub mod archive;
 pub mod comparison;
+mod data;
 mod directory;
 mod drill;
 pub mod key_export;
@@ -39,11 +39,11 @@ use eunoe_core::placement::Site;
 use eunoe_keyring::Keyring;
 use eunoe_raft::{GroupHandle, PinnedSnapshot, RaftNode, ReadError};
 use eunoe_types::{ErrorCode, Fault, GroupId, NodeId, Realm, Retry, TimeMs};
-use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+
 use tokio::sync::{Mutex, Notify, watch};
 
 use crate::api_error::{ApiError, ApiResult};
-use crate::groups::{Groups, RemoteError};
+use crate::groups::Groups;
 use crate::identity::site::allowed;
 use crate::peer::calls::Peers;
 use crate::telemetry::metrics;
@@ -63,11 +63,16 @@ const SNAPSHOT_TIMEOUT: Duration = Duration::from_mins(10);
 const CLOCK_BACK_MS_MAX: u64 = 60_000;
 /// Attempts to save the key trees. A new epoch may start during one attempt, but is unlikely to during all.
 const ATTEMPTS: u32 = 5;
-/// How many parts other nodes upload at a time.
-const UPLOADS: usize = 8;
 /// How many of the newest backup sets of each kind an inventory reads.
 const INVENTORY_SETS: usize = 16;
 const DESTINATION_FAILED: &str = "BACKUP_DESTINATION";
+
+/// Is called with the number of bytes that were uploaded.
+type Progress<'a> = &'a (dyn Fn(u64) + Send + Sync);
+
+fn count_uploaded(bytes: u64) {
+    metrics::count(&metrics::BACKUP_UPLOADED, bytes, &[]);
+}
 
 /// The dependencies of the backup service.
 pub struct BackupParts {
@@ -179,11 +184,14 @@ impl Backups {
         self.check_site()?;
         let warning = self.check_directory_for_backup().await?;
         self.check_not_rolled_back().await?;
-        let data = self.save_data(written).await?;
+        let progress = |bytes| {
+            written.fetch_add(bytes, Ordering::Relaxed);
+        };
+        let data = Box::pin(self.save_data(None, &progress)).await?;
         // In full, so that damage at the destination is not copied from one export to the next indefinitely.
         let mut last = self.last_keys.lock().await;
         *last = None;
-        let keys = self.save_keys(&mut last, written).await;
+        let keys = self.save_keys(&mut last, &progress).await;
         let keys = keys.map_err(|error| error.partial("the data was saved but the key trees were not"))?;
         self.parts.health.note_saved(failures);
         let stale = data.written.manifest.stale.iter().map(|(group, _)| {
@@ -230,7 +238,7 @@ impl Backups {
             return self.record(saved.header, &saved.written).await.map(|()| saved);
         }
         let mut last = self.last_keys.lock().await;
-        self.save_keys(&mut last, &AtomicU64::new(0)).await
+        self.save_keys(&mut last, &|_| ()).await
     }
 
     async fn check_for_export(&self) -> ApiResult<()> {
@@ -274,75 +282,11 @@ impl Backups {
         })
     }
 
-    async fn save_data(&self, written: &AtomicU64) -> ApiResult<CreatedBackup> {
-        let groups = &self.parts.groups;
-        let own = self.parts.node;
-        // The handles keep a replica that moves away from being deleted during the upload.
-        let mut replicas = Vec::new();
-        let mut pinned = Vec::new();
-        let mut remote = Vec::new();
-        let created = self.time_of(BackupSetKind::Data).await?;
-        let shards = self.settled_shards().await?;
-        let without_quorum = self.without_quorum(&shards).await?;
-        for id in (1..=shards.count())
-            .map(GroupId)
-            .filter(|id| !without_quorum.contains(id))
-        {
-            match (groups.nodes_of(id), groups.replica(id)) {
-                (nodes, Some(replica)) if nodes.as_ref().is_none_or(|nodes| nodes.is_settled_on(own)) => {
-                    pinned.push((id, self.snapshot(&replica).await?));
-                    replicas.push(replica);
-                }
-                (nodes, _) => remote.push((id, nodes.unwrap_or_default())),
-            }
-        }
-        let name = Header::name_of(created, own);
-        if !(remote.is_empty() && without_quorum.is_empty()) {
-            self.destination
-                .start(BackupSetKind::Data, &name)
-                .await
-                .map_err(api_error)?;
-        }
-        let mut parts = Vec::new();
-        let mut stale = Vec::new();
-        for id in without_quorum {
-            let (part, saved) = Box::pin(self.request_stale_part(&name, id)).await?;
-            parts.push(part);
-            stale.push((id, saved));
-        }
-        let requests = Vec::from_iter(
-            remote
-                .iter()
-                .map(|(id, nodes)| self.request_part(&name, *id, nodes, written)),
-        );
-        let uploads = stream::iter(requests).buffer_unordered(UPLOADS);
-        parts.extend(uploads.try_collect::<Vec<_>>().await?);
-        // Everything that the snapshots refer to was committed in the control group before they were built.
-        self.control().read_barrier(BARRIER_TIMEOUT).await?;
-        // A split is in the table before it changes a state.
-        if groups.shards() != shards {
-            return Err(RemoteError::Split.into());
-        }
-        let stored = Stored {
-            parts,
-            earlier: None,
-            splits: shards.parents().to_vec(),
-            stale,
-        };
-        let position = SetPosition {
-            epoch: self.epoch()?,
-            control_index: self.control().applied().unwrap_or_default().index,
-            created,
-        };
-        self.write(BackupSetKind::Data, position, &pinned, stored, written)
-            .await
-    }
-
     /// Uploads only the files that the `last` backup set of key trees does not have, and becomes the last.
     async fn save_keys(
         &self,
         last: &mut Option<SetManifest>,
-        written: &AtomicU64,
+        progress: Progress<'_>,
     ) -> ApiResult<CreatedBackup> {
         let (epoch, pinned) = self.pin_keys().await?;
         let position = SetPosition {
@@ -361,7 +305,7 @@ impl Backups {
         };
         let pinned = [(GroupId::CONTROL, pinned)];
         let saved = self
-            .write(BackupSetKind::Keys, position, &pinned, stored, written)
+            .write(BackupSetKind::Keys, position, &pinned, stored, progress)
             .await?;
         *last = Some(saved.written.manifest.clone());
         self.remember_volume().await;
@@ -430,7 +374,7 @@ impl Backups {
         position: SetPosition,
         pinned: &[(GroupId, PinnedSnapshot)],
         stored: Stored<'_>,
-        written: &AtomicU64,
+        progress: Progress<'_>,
     ) -> ApiResult<CreatedBackup> {
         let header = self.header(kind, position)?;
         let sources = pinned.iter().map(|(group, pinned)| Source {
@@ -439,9 +383,9 @@ impl Backups {
             snapshot: pinned.files(),
         });
         let sources: Vec<_> = sources.collect();
-        let uploaded = AtomicU64::new(0);
+        let uploaded = AtomicU64::new(stored.parts.iter().map(|part| part.snapshot.bytes()).sum());
         let count = |bytes| {
-            written.fetch_add(bytes, Ordering::Relaxed);
+            progress(bytes);
             uploaded.fetch_add(bytes, Ordering::Relaxed);
         };
         let result = self.destination.complete(header, &sources, stored, &count).await;

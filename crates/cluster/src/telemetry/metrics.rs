@@ -105,7 +105,7 @@ metrics! {
              error; `TENANT_QUOTA` means that a tenant exceeded its quota");
         APPENDED: Counter<u64> = ("eunoe_appended_messages_total", Kind::Counter, "1", [], "Messages that this node has acknowledged, excluding idempotent retries");
         APPENDED_BYTES: Counter<u64> = ("eunoe_appended_bytes_total", Kind::Counter, "By", [], "Content bytes of the acknowledged messages, as encrypted");
-        BACKUP_UPLOADED: Counter<u64> = ("eunoe_backup_uploaded_bytes_total", Kind::Counter, "By", [], "Bytes of files that this node has uploaded for scheduled backup sets");
+        BACKUP_UPLOADED: Counter<u64> = ("eunoe_backup_uploaded_bytes_total", Kind::Counter, "By", [], "Bytes that this node has uploaded for scheduled backup sets, for the archive, and for other nodes' sets");
         BACKUP_COPY_FAILURES: Counter<u64> = ("eunoe_backup_copy_failures_total", Kind::Counter, "1", [], "Exports of the key trees that uploaded unchanged files, because the backup destination failed to copy one");
         BATCH: Histogram<f64> = ("eunoe_proposal_operations", SIZE, "1", [], "Operations per command that this node proposed to a data group; \
              the histogram's count is the number of commands");

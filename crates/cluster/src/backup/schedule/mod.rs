@@ -1,6 +1,5 @@
 //! Scheduled backups (ADR 0050). The control group's leader saves the data, saves the key trees, and prunes.
 
-mod data;
 mod pruning;
 mod retention;
 
@@ -14,11 +13,11 @@ use eunoe_types::{Fault, GroupId, TimeMs};
 use tokio::time::{Instant, sleep_until};
 
 use self::pruning::Pruning;
-use super::{BARRIER_TIMEOUT, Backups, CreatedBackup, api_error};
+pub(super) use self::retention::HOUR_MS;
+use super::{BARRIER_TIMEOUT, Backups, CreatedBackup, api_error, count_uploaded};
 use crate::api_error::{ApiError, ApiResult};
 use crate::backup::SetPosition;
 use crate::node_error::NodeError;
-use crate::telemetry::metrics;
 
 /// How often another node checks whether it has become the leader.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -56,10 +55,6 @@ pub async fn run(backups: Arc<Backups>) -> Result<(), NodeError> {
         round += 1;
         sleep_until(started + interval).await;
     }
-}
-
-fn count_uploaded(bytes: u64) {
-    metrics::count(&metrics::BACKUP_UPLOADED, bytes, &[]);
 }
 
 impl Backups {
@@ -121,7 +116,7 @@ impl Backups {
         if self.parts.health.is_short_of_room() {
             Box::pin(self.save_scheduled_keys(own)).await?;
         }
-        let data = Box::pin(self.save_scheduled_data(own)).await;
+        let data = Box::pin(self.save_data(Some(own), &count_uploaded)).await;
         Box::pin(self.save_scheduled_keys(own)).await?;
         let exported = self
             .control()
@@ -132,19 +127,19 @@ impl Backups {
             Box::pin(self.prune_scheduled(own, pruning)).await?;
             *pruned_epoch = exported;
         }
-        data
+        data.map(drop)
     }
 
     /// Deletes the files of an attempt that its set does not name. On a volume with little room, they would take it
     /// from the next attempt. A later pruning includes them if this fails.
-    async fn discard(&self, kind: BackupSetKind, upload: UploadId, sent: Option<&SetManifest>) {
+    pub(super) async fn discard(&self, kind: BackupSetKind, upload: UploadId, sent: Option<&SetManifest>) {
         if let Err(error) = self.destination.discard_attempt(kind, upload, sent).await {
             tracing::debug!(%error, "failed to delete the files of a failed backup");
         }
     }
 
     /// Reads the newest set, and returns it with the id and the time of the next.
-    async fn start_scheduled(
+    pub(super) async fn start_scheduled(
         &self,
         kind: BackupSetKind,
         own: UploadId,
@@ -171,7 +166,7 @@ impl Backups {
         Ok((base, UploadId { number, ..own }, now))
     }
 
-    async fn publish(
+    pub(super) async fn publish(
         &self,
         header: Header,
         upload: UploadId,

@@ -8,7 +8,7 @@ use eunoe_types::{Incarnation, TimeMs};
 
 use crate::backup::can_decrypt;
 
-pub(super) const HOUR_MS: u64 = 3_600_000;
+pub(in crate::backup) const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
 /// All sets of this period are kept, but at most this many. A drill may be reading one.
 const RECENT: (u64, usize) = (2 * HOUR_MS, 120);
