@@ -100,15 +100,46 @@ impl Destination {
         kind: BackupSetKind,
         count: usize,
     ) -> Result<Vec<ListedBackupSet>, BackupError> {
+        self.search(kind, TimeMs(u64::MAX), count, |_| true).await
+    }
+
+    /// Like [`Self::list`], for the sets that were started by a time. A bucket whose delete markers were removed has
+    /// far more later ones than one listing reads.
+    pub async fn list_until(
+        &self,
+        kind: BackupSetKind,
+        until: TimeMs,
+    ) -> Result<Vec<ListedBackupSet>, BackupError> {
+        self.search(kind, until, SETS_MAX, |_| true).await
+    }
+
+    /// Returns the backup set whose manifest has this hash.
+    pub async fn with_hash(
+        &self,
+        kind: BackupSetKind,
+        sha256: [u8; 32],
+    ) -> Result<Option<SetManifest>, BackupError> {
+        let has_hash = |set: &ListedBackupSet| set.manifest.as_ref().is_some_and(|(_, hash)| *hash == sha256);
+        let found = self.search(kind, TimeMs(u64::MAX), 1, has_hash).await?.pop();
+        Ok(found.and_then(|set| Some(set.manifest?.0)))
+    }
+
+    async fn search(
+        &self,
+        kind: BackupSetKind,
+        until: TimeMs,
+        count: usize,
+        is_wanted: impl Fn(&ListedBackupSet) -> bool,
+    ) -> Result<Vec<ListedBackupSet>, BackupError> {
         let mut found = Vec::new();
-        let names = self
+        let mut names = self
             .with_scheduled(kind, self.names_with_files(kind).await?)
             .await?;
-        for name in names.into_iter().rev() {
-            if found.len() == count {
-                break;
-            }
-            found.extend(self.find_any(kind, name).await?);
+        names.retain(|(name, _)| Header::parse_name(name).is_some_and(|(created, _)| created <= until));
+        while found.len() < count
+            && let Some(name) = names.pop_last()
+        {
+            found.extend(self.find_any(kind, name).await?.filter(&is_wanted));
         }
         Ok(found)
     }

@@ -100,6 +100,30 @@ impl World {
     }
 }
 
+#[tokio::test]
+async fn a_set_is_found_behind_more_later_ones_than_a_listing_reads() {
+    let world = World::new();
+    let old = world.write(1_000).await.unwrap();
+    for created in 2_000..3_001 {
+        fs::create_dir(world.set_dir(created)).unwrap();
+    }
+    let destination = world.destination();
+    assert!(
+        destination
+            .list(DATA)
+            .await
+            .unwrap()
+            .iter()
+            .all(|set| set.name != old.name)
+    );
+    let until = destination.list_until(DATA, TimeMs(1_999)).await.unwrap();
+    assert_eq!(Vec::from_iter(until.into_iter().map(|set| set.name)), [old.name]);
+    assert_eq!(
+        destination.with_hash(DATA, old.sha256).await.unwrap(),
+        Some(old.manifest)
+    );
+}
+
 fn header(created: u64) -> Header {
     Header {
         kind: BackupSetKind::Data,

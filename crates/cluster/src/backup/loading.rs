@@ -63,18 +63,14 @@ impl Backups {
         manifest: [u8; 32],
         applied: impl FnOnce(u64) -> Result<Vec<u8>, Fault>,
     ) -> ApiResult<()> {
-        let listed = self
+        let set = self
             .destination
-            .list(BackupSetKind::Data)
+            .with_hash(BackupSetKind::Data, manifest)
             .await
             .map_err(api_error)?;
-        let set = listed
-            .into_iter()
-            .filter_map(|set| set.manifest)
-            .find(|(_, hash)| *hash == manifest);
         let found = set
             .as_ref()
-            .and_then(|(set, _)| Some((set, set.parts.iter().find(|it| it.group == group)?)));
+            .and_then(|set| Some((set, set.parts.iter().find(|it| it.group == group)?)));
         let (set, part) = found.ok_or_else(|| {
             let message = "this node's backup destination lacks the backup set that is being restored";
             ApiError::new(ErrorCode::Unavailable, "BACKUP_DESTINATION", message)

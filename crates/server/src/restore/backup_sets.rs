@@ -8,6 +8,7 @@ use eunoe_cluster::backup::listing::is_of_former_cluster;
 use eunoe_cluster::config::Config;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, BackupSetKind};
+use eunoe_types::TimeMs;
 
 use super::{RestoreError, RestoreOptions, kind_label};
 
@@ -33,11 +34,17 @@ impl CandidateSets {
         config: &Config,
         options: &RestoreOptions,
     ) -> Result<Self, RestoreError> {
-        let keys = destination.list(BackupSetKind::Keys).await?;
+        let keys = listed(destination, BackupSetKind::Keys, None, options.keys.as_deref()).await?;
         if keys.is_empty() && destination.is_shared().await? {
             return Err(RestoreError::OtherRealm);
         }
-        let mut data = destination.list(BackupSetKind::Data).await?;
+        let mut data = listed(
+            destination,
+            BackupSetKind::Data,
+            options.at_ms,
+            options.data.as_deref(),
+        )
+        .await?;
         if let Some(at) = options.at_ms {
             data = saved_by(data, at)?;
         }
@@ -54,6 +61,26 @@ impl CandidateSets {
             data_names,
         })
     }
+}
+
+/// Lists the newest sets up to a time, or up to the named one if that is not among them.
+async fn listed(
+    destination: &Destination,
+    kind: BackupSetKind,
+    at_ms: Option<u64>,
+    named: Option<&str>,
+) -> Result<Vec<ListedBackupSet>, RestoreError> {
+    let at = TimeMs(at_ms.unwrap_or(u64::MAX));
+    let sets = destination.list_until(kind, at).await?;
+    let missing = named.filter(|name| sets.iter().all(|set| set.name != *name));
+    Ok(match missing.and_then(Header::parse_name) {
+        Some((created, _)) if sets.last().is_some_and(|oldest| named < Some(&oldest.name)) => {
+            destination.list_until(kind, created).await?
+        }
+        // The error names the time of the oldest.
+        _ if sets.iter().all(|set| set.manifest.is_none()) => destination.list(kind).await?,
+        _ => sets,
+    })
 }
 
 /// Leaves out the data that may have writes from after a time.
