@@ -208,6 +208,7 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "eunoe-attack",
         &[
             "eunoe-types",
+            "eunoe-backup",
             "eunoe-core",
             "eunoe-crypto",
             "eunoe-proto",

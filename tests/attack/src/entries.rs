@@ -18,7 +18,7 @@ const FIELDS_BYTES: usize = 13;
 /// segment.
 const KINDS: [u8; 2] = [1, 7];
 /// The entry format version, and the tag of an entry that holds a command.
-const ENTRY: [u8; 2] = [1, 1];
+pub(crate) const ENTRY: [u8; 2] = [1, 1];
 /// The control group.
 const CONTROL: u32 = 0;
 /// Most of a preallocated segment is such blocks.
@@ -101,7 +101,7 @@ fn add_command(evidence: &mut Evidence, group: u32, command: &[u8]) -> Option<()
 }
 
 /// Adds the content of a control group command. Commands not handled here contain nothing encrypted.
-fn add_control(evidence: &mut Evidence, command: &Command<'_>) {
+pub(crate) fn add_control(evidence: &mut Evidence, command: &Command<'_>) {
     let page = |evidence: &mut Evidence, page: &control::Page<'_>| {
         let name = page.name;
         evidence

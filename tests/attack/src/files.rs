@@ -10,7 +10,7 @@ use eunoe_store::{RocksOptions, RocksStates, StateEngine as _, StateFactory as _
 use eunoe_types::{Fault, GroupId};
 use eunoe_vault::{ErasableVault as _, FileVault, FileVaultOptions, VaultError};
 
-use crate::{AttackError, Evidence, entries, states};
+use crate::{AttackError, Evidence, entries, series, states};
 
 /// The vault in a data directory.
 const VAULT: &str = "vault";
@@ -34,6 +34,7 @@ pub(crate) fn add_dir(evidence: &mut Evidence, dir: &Path, vaults: bool) -> Resu
         // written there.
         let bytes = fs::read(&file).map_err(AttackError::input(&file))?;
         entries::search(evidence, &bytes);
+        series::add(evidence, &file, &bytes)?;
         // A backup set keeps the files of a database directly in the group's directory.
         if let Some(group) = file.parent().filter(|_| file.ends_with(CURRENT))
             && let Some(id) = group_id(group)
@@ -85,7 +86,12 @@ fn group_id(directory: &Path) -> Option<GroupId> {
 }
 
 /// Opens a copy of a database and adds all of its rows.
-fn add_state(evidence: &mut Evidence, id: GroupId, group: &Path, database: &Path) -> Result<(), AttackError> {
+pub(crate) fn add_state(
+    evidence: &mut Evidence,
+    id: GroupId,
+    group: &Path,
+    database: &Path,
+) -> Result<(), AttackError> {
     let scratch = tempfile::tempdir().map_err(AttackError::Copy)?;
     let copied = scratch.path().join(format!("{GROUP}{id}"));
     if database == group {

@@ -23,6 +23,7 @@ mod key_backends;
 mod memory;
 mod report;
 mod roots;
+mod series;
 mod states;
 
 pub use ciphertexts::TreeCiphertexts;

@@ -1,6 +1,7 @@
 //! Checks what an attacker can read with everything that nodes ever stored and the remaining keys.
 
 mod absent;
+mod backups;
 mod disks;
 mod events;
 mod memory;
