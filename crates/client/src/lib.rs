@@ -89,9 +89,10 @@ pub mod types {
         edit_message_request, part, redact_message_request,
     };
     pub use eunoe_proto::policy::{
-        ConfirmRestoreRequest, ConfirmRestoreResponse, Controller, Expiry, GetProcessingPolicyRequest,
-        GetProcessingPolicyResponse, LegalBasis, LostRectification, Notice, ProcessingPolicy, Purpose,
-        PutProcessingPolicyRequest, PutProcessingPolicyResponse, PutReferenceRuleRequest,
+        AwaitBackupRequest, AwaitBackupResponse, ConfirmRestoreRequest, ConfirmRestoreResponse, Controller,
+        Expiry, GetProcessingPolicyRequest, GetProcessingPolicyResponse, LeaveOutChangesRequest,
+        LeaveOutChangesResponse, LeftOutRedaction, LegalBasis, LostRectification, Notice, ProcessingPolicy,
+        Purpose, PutProcessingPolicyRequest, PutProcessingPolicyResponse, PutReferenceRuleRequest,
         PutReferenceRuleResponse, Recipient, ReferenceRule, Retention, TokenWrites,
     };
     pub use eunoe_proto::rights::{

@@ -215,7 +215,8 @@ impl DeskService {
         let action = DeskAction::Write(self.details_writes(name, keys, &stored, &change, &new)?);
         match unkept {
             Some(unkept) => {
-                let trace = Trace::Details(self.chat.journal(&cached), &lost);
+                let origin = self.ledger.loss_origin(target.tenant, caller).await?;
+                let trace = Trace::Details(self.chat.journal(&cached), &lost, &origin);
                 done(&loss.commit(Operation::Desk(*id, action), trace, unkept).await?)?;
             }
             None => self.apply_action(id, action).await?,

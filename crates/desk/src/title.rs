@@ -5,6 +5,7 @@ use eunoe_chat::storage::keeping::{Keeping, Removal};
 use eunoe_chat::storage::loss::{Loss, Trace};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{DeskAction, Operation};
+use eunoe_proto::record::LossOrigin;
 
 use super::DeskService;
 use super::changes::done;
@@ -34,7 +35,8 @@ impl DeskService {
         let unkept = owners.details(removal)?.map_err(|keeper| keeper.refusal(HELD))?;
         let encrypted = self.chat.encrypt_untitled(id).await?;
         // The change of the details has journalled the loss.
-        let trace = Trace::Details(self.chat.journal(cached), &[]);
+        let origin = LossOrigin::default();
+        let trace = Trace::Details(self.chat.journal(cached), &[], &origin);
         done(
             &loss
                 .commit(

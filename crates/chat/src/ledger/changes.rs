@@ -6,7 +6,7 @@ use std::sync::Arc;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{self, ParticipantKind, Profile};
 use eunoe_keyring::Tenant;
-use eunoe_proto::record::ChangeKind;
+use eunoe_proto::record::{ChangeKind, LossOrigin};
 use eunoe_types::{ConversationId, Kid, Role, TenantId};
 
 use super::AccessLedger;
@@ -114,6 +114,28 @@ impl AccessLedger {
             self.note_reads(&Arc::new(without_erased(visit, target)), [owner], &[]);
         }
         Ok(())
+    }
+
+    /// Returns the origin of a loss whose change has just been noted. A visitor's own change has none, and neither
+    /// has a DPO's rectification.
+    pub async fn loss_origin(&self, tenant: &TenantId, caller: &Caller) -> ApiResult<LossOrigin> {
+        if matches!(caller.role, Role::Subject | Role::Dpo) || caller.as_visitor.is_some() {
+            return Ok(LossOrigin::default());
+        }
+        let person = match caller.name.as_deref().filter(|_| caller.role != Role::Recipient) {
+            Some(name) => self
+                .gate
+                .current_key(&*self.context.known_tenant(tenant).await?, name)?,
+            None => None,
+        };
+        let now = self.now().0;
+        Ok(LossOrigin {
+            role: caller.role.name().to_owned(),
+            person: person.map(|kid| kid.0.to_vec()).unwrap_or_default().into(),
+            first_ms: now,
+            last_ms: now,
+            earlier: None,
+        })
     }
 
     /// Starts a change. `None` for a tenant without a policy. The ledger never refuses an erasure.

@@ -47,7 +47,7 @@ macro_rules! mark {
 mark! { InControl:
     policy::{ProcessingPolicy},
     record::{CaseFacts, Deliveries, ErasureNote, Job, Settings, Status, StoredBreach, StoredDocument},
-    record::{Losses, Move, StoredUsage, TenantName},
+    record::{LossOrigin, Losses, Move, StoredUsage, TenantName},
     rights::{Case, Hold}
 }
 

@@ -9,20 +9,18 @@ use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control;
 use eunoe_core::data::RedactionReason;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
-use eunoe_proto::record::Losses;
+use eunoe_proto::record::{LossOrigin, Losses};
 use eunoe_types::{DecodeError, Decoder, Fault, Incarnation, Kid, MessageId};
 
-use crate::records::{Opened, Records, unchanged};
-
-/// Maximum names in one entry. The oldest losses are forgotten first.
-const NAMES_MAX: usize = 256;
+use super::loss_origin::{repeated, with_losses};
+use crate::records::{Opened, Records, retry_conflicts, unchanged};
 
 /// A change that a restore must not undo.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Entry {
     /// The participant with this key was removed.
     Removal(Kid),
-    /// A message was redacted.
+    /// A message was redacted. The record has its origin.
     Redaction(MessageId, RedactionReason),
     /// A message's edit with this number was a rectification, or gave its content a further owner.
     Rectification(MessageId, u32),
@@ -118,7 +116,23 @@ impl Journal<'_> {
             .map_err(Fault::from)?)
     }
 
-    /// Records a change of a message that has taken effect.
+    /// Records a redaction that has taken effect.
+    pub(crate) async fn record_redaction(self, entry: Entry, origin: &LossOrigin) -> ApiResult<()> {
+        if !self.is_kept()? {
+            return Ok(());
+        }
+        let attempt = || async {
+            let name = entry.name(self.owner);
+            let stored = self.records.get::<LossOrigin>(&name)?;
+            let expected = unchanged(stored.as_ref());
+            let origin = stored.map_or_else(|| origin.clone(), |it| repeated(&it.value, origin));
+            let write = self.records.put(name, &[self.tenant], expected, &origin)?;
+            self.write(vec![write], true).await
+        };
+        retry_conflicts(attempt).await
+    }
+
+    /// Records an edit that has taken effect.
     pub(crate) async fn record(self, entry: Entry) -> ApiResult<()> {
         if !self.is_kept()? {
             return Ok(());
@@ -161,7 +175,11 @@ impl Journal<'_> {
         let former = self.losses(Entry::FormerDetails)?;
         let expected = unchanged(former.as_ref());
         let lost = Vec::from_iter(details.value.last);
-        let losses = with_losses(former.map(|it| it.value).unwrap_or_default(), &lost);
+        let losses = with_losses(
+            former.map(|it| it.value).unwrap_or_default(),
+            &lost,
+            &LossOrigin::default(),
+        );
         let name = Entry::FormerDetails.name(self.owner);
         let writes = vec![
             records.put(name, &[self.tenant], expected, &losses)?,
@@ -171,13 +189,19 @@ impl Journal<'_> {
     }
 
     /// Adds to an entry's content. A binding write also makes a re-key due.
-    pub(super) async fn add(self, entry: Entry, lost: &[(u64, u64)], is_binding: bool) -> ApiResult<()> {
+    pub(super) async fn add(
+        self,
+        entry: Entry,
+        lost: &[(u64, u64)],
+        origin: &LossOrigin,
+        is_binding: bool,
+    ) -> ApiResult<()> {
         if lost.is_empty() || !self.is_kept()? {
             return Ok(());
         }
         let stored = self.losses(entry)?;
         let expected = unchanged(stored.as_ref());
-        let losses = with_losses(stored.map(|it| it.value).unwrap_or_default(), lost);
+        let losses = with_losses(stored.map(|it| it.value).unwrap_or_default(), lost, origin);
         let write = self
             .records
             .put(entry.name(self.owner), &[self.tenant], expected, &losses)?;
@@ -185,29 +209,9 @@ impl Journal<'_> {
     }
 }
 
-fn with_losses(mut losses: Losses, lost: &[(u64, u64)]) -> Losses {
-    for (name, at) in lost {
-        let last = losses.last.entry(*name).or_default();
-        *last = (*last).max(*at);
-    }
-    while losses.last.len() > NAMES_MAX
-        && let Some((&oldest, _)) = losses.last.iter().min_by_key(|(_, at)| **at)
-    {
-        losses.last.remove(&oldest);
-    }
-    losses
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_late_entry_lowers_nothing_and_the_oldest_is_forgotten() {
-        let lost = Vec::from_iter((0..=NAMES_MAX as u64).map(|name| (name, 1_000 - name)));
-        let losses = with_losses(with_losses(Losses::default(), &lost), &[(0, 3)]);
-        assert_eq!(losses.last, lost[..NAMES_MAX].iter().copied().collect());
-    }
 
     #[test]
     fn the_ids_of_entries_never_change() {

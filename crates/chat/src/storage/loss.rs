@@ -7,6 +7,7 @@ use eunoe_cluster::failpoint::{self, Failpoint};
 use eunoe_cluster::groups::{Groups, SubmitError};
 use eunoe_core::data::{self, DeskAction, Operation, Reply};
 use eunoe_core::record::RecordWrite;
+use eunoe_proto::record::LossOrigin;
 use eunoe_types::ConversationId;
 use tokio::time::Instant;
 
@@ -20,11 +21,13 @@ const CAPACITY_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
 /// How a restore learns of a loss.
 #[derive(Clone, Copy)]
 pub enum Trace<'a> {
-    /// From an entry about a message. It is written after the change, and again by a retry.
-    Message(Journal<'a>, Entry),
+    /// From an entry about an edit. It is written after the change, and again by a retry.
+    Edit(Journal<'a>, Entry),
+    /// From an entry about a redaction, likewise.
+    Redaction(Journal<'a>, Entry, &'a LossOrigin),
     /// From the hashes of the names of the lost details. They are written before the change, because a retry could not
     /// find what was lost. An entry whose change is overtaken has no effect, because the version has risen.
-    Details(Journal<'a>, &'a [u64]),
+    Details(Journal<'a>, &'a [u64], &'a LossOrigin),
     /// It need not: the confirmation derives the loss from a status, a retention rule or an existing entry.
     Derived,
 }
@@ -62,9 +65,9 @@ impl<'a> Loss<'a> {
     pub async fn commit(&self, change: Operation<'_>, trace: Trace<'_>, _: Unkept) -> ApiResult<Reply> {
         let Version(version) = self.version;
         let operation = match (change, trace) {
-            (Operation::Desk(id, action), Trace::Details(journal, names)) => {
+            (Operation::Desk(id, action), Trace::Details(journal, names, origin)) => {
                 let lost = Vec::from_iter(names.iter().map(|name| (*name, version)));
-                journal.add(Entry::Details, &lost, false).await?;
+                journal.add(Entry::Details, &lost, origin, false).await?;
                 // This raises the version, by which a restore recognises older data.
                 data::encode_operation(&Operation::Desk(
                     id,
@@ -76,12 +79,15 @@ impl<'a> Loss<'a> {
         let deadline = Instant::now() + CAPACITY_TIMEOUT;
         let submitted = self.groups.submit(&self.id, operation, deadline).await?;
         let reply = submitted.await.unwrap_or(Err(SubmitError::Unknown))?;
-        // The caller compares a replayed edit with its request first.
-        let is_done =
-            matches!(&reply, Reply::Redacted(_)) || matches!(&reply, Reply::Edited(it) if !it.replayed);
-        if let (Trace::Message(journal, entry), true) = (trace, is_done) {
-            journal.record(entry).await.map_err(ApiError::after_the_effect)?;
-        }
+        let recorded = match (trace, &reply) {
+            (Trace::Redaction(journal, entry, origin), Reply::Redacted(_)) => {
+                journal.record_redaction(entry, origin).await
+            }
+            // The caller compares a replayed edit with its request first.
+            (Trace::Edit(journal, entry), Reply::Edited(it)) if !it.replayed => journal.record(entry).await,
+            _ => Ok(()),
+        };
+        recorded.map_err(ApiError::after_the_effect)?;
         Ok(reply)
     }
 
@@ -89,11 +95,12 @@ impl<'a> Loss<'a> {
     pub async fn commit_attributes(
         journal: Journal<'_>,
         lost: &[(u64, u64)],
+        origin: &LossOrigin,
         is_binding: bool,
         writes: Vec<RecordWrite>,
         _: Unkept,
     ) -> ApiResult<()> {
-        journal.add(Entry::Attributes, lost, is_binding).await?;
+        journal.add(Entry::Attributes, lost, origin, is_binding).await?;
         journal.records.write_data(writes).await
     }
 }

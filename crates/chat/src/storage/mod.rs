@@ -10,6 +10,7 @@ pub mod held;
 pub mod journal;
 pub mod keeping;
 pub mod loss;
+pub mod loss_origin;
 pub mod naming;
 pub mod pins;
 pub mod reach;

@@ -19,5 +19,9 @@ calls! {
         /// Confirms that the withdrawals, restrictions and holds that a restore lost have been repeated,
         /// which unblocks the tenant (role dpo).
         confirm_restore(ConfirmRestoreRequest) -> ConfirmRestoreResponse;
+        /// Keeps that confirmation from repeating one requester's redactions and deletions of one period (role dpo).
+        leave_out_changes(LeaveOutChangesRequest) -> LeaveOutChangesResponse;
+        /// Waits until no restore can undo the decisions that were acknowledged before the call.
+        await_backup(AwaitBackupRequest) -> AwaitBackupResponse;
     }
 }

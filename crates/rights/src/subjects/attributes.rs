@@ -159,6 +159,7 @@ impl RightsService {
             .await?;
         let records = self.context.records();
         let kid = subject.kid()?;
+        let origin = self.ledger.loss_origin(&subject.tenant_id, caller).await?;
         let journal = |owner| Journal {
             records,
             tenant: subject.tenant,
@@ -191,7 +192,7 @@ impl RightsService {
                     .update_notifications(subject, purpose, &keys, source)
                     .await?,
             );
-            match self.replace_attributes(&stored, &change, writes).await? {
+            match self.replace_attributes(&stored, &change, &origin, writes).await? {
                 true => Ok(time),
                 false => Err(permit::Refusal::Restricted.into()),
             }
@@ -213,7 +214,7 @@ impl RightsService {
                     .map(|it| attribute_id(&purpose.name, &it.name));
                 let names = ids.map(|id| RecordName::new(Collection::Attribute, other, id));
                 let writes = Vec::from_iter(names.map(|name| RecordWrite::delete(name, Expected::Any)));
-                self.replace_attributes(&stored, &change, writes).await
+                self.replace_attributes(&stored, &change, &origin, writes).await
             };
             retry_conflicts(delete)
                 .await

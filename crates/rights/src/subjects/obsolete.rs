@@ -10,7 +10,7 @@ use eunoe_chat::storage::keeping::{Keeping, Kept, Removal};
 use eunoe_chat::storage::loss::Loss;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite, StoredRecord};
-use eunoe_proto::record::{PurposeStatus, Status};
+use eunoe_proto::record::{LossOrigin, PurposeStatus, Status};
 use eunoe_proto::rights::AutomatedDecision;
 use eunoe_types::{Kid, limits};
 
@@ -91,7 +91,7 @@ pub(super) async fn delete_obsolete(
             }
             if let Some(unkept) = unkept {
                 attributes += if is_attribute { writes.len() as u64 } else { 0 };
-                Loss::commit_attributes(journal, &lost, true, writes, unkept).await?;
+                Loss::commit_attributes(journal, &lost, &LossOrigin::default(), true, writes, unkept).await?;
             }
         }
     }

@@ -12,6 +12,7 @@ use eunoe_chat::storage::value_names::hash;
 use eunoe_chat::wire::stored_time;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
+use eunoe_proto::record::LossOrigin;
 use eunoe_proto::rights::Attribute;
 use eunoe_types::limits;
 
@@ -59,6 +60,7 @@ impl RightsService {
         &self,
         stored: &StoredAttributes<'_>,
         change: &AttributeChange<'_>,
+        origin: &LossOrigin,
         mut writes: Vec<RecordWrite>,
     ) -> ApiResult<bool> {
         let StoredAttributes { journal, values } = stored;
@@ -93,7 +95,7 @@ impl RightsService {
         let is_binding = !purpose.recipients.is_empty()
             || attributes.iter().any(|it| purpose.identifying.contains(&it.name));
         let lost = Vec::from_iter(replaced.into_iter().map(loss_of));
-        Loss::commit_attributes(*journal, &lost, is_binding, writes, unkept).await?;
+        Loss::commit_attributes(*journal, &lost, origin, is_binding, writes, unkept).await?;
         Ok(true)
     }
 

@@ -25,12 +25,14 @@ const PUBLIC_TEXTS: [&str; 9] = [
 ];
 
 /// The fields of responses that state a call's effect.
-const RESULTS: [&str; 6] = [
+const RESULTS: [&str; 8] = [
     "cleanup",
     "decided",
     "epoch",
     "paused_consents",
+    "redaction_count",
     "removed_values",
+    "value_count",
     "voided_consents",
 ];
 

@@ -135,6 +135,8 @@ const METHODS: &[(&str, &[Row])] = &[
             ("GetProcessingPolicy", RULE_READERS, Refusals, Other),
             ("PutReferenceRule", RULE_WRITERS, Always, Other),
             ("ConfirmRestore", RULE_WRITERS, Always, Other),
+            ("LeaveOutChanges", RULE_WRITERS, Always, Other),
+            ("AwaitBackup", &[Role::Dpo, Role::Platform], Refusals, Other),
             ("ListTenants", TENANT_READERS, Refusals, Other),
             ("ListUsage", OBSERVERS, Refusals, Other),
             ("SetQuota", OPERATORS, Always, Other),
@@ -431,7 +433,7 @@ mod tests {
     #[test]
     fn every_change_that_an_operator_or_a_dpo_can_make_has_an_event() {
         let is_read = |name: &str| {
-            ["Get", "List", "Check", "Watch", "Describe", "Server"]
+            ["Await", "Get", "List", "Check", "Watch", "Describe", "Server"]
                 .iter()
                 .any(|it| name.starts_with(it))
         };

@@ -136,6 +136,8 @@ service! {
         get_processing_policy(GetProcessingPolicyRequest) -> GetProcessingPolicyResponse in rights;
         put_reference_rule(PutReferenceRuleRequest) -> PutReferenceRuleResponse;
         confirm_restore(ConfirmRestoreRequest) -> ConfirmRestoreResponse in rights;
+        leave_out_changes(LeaveOutChangesRequest) -> LeaveOutChangesResponse in rights;
+        await_backup(AwaitBackupRequest) -> AwaitBackupResponse in rights;
         put_retention(PutRetentionRequest) -> PutRetentionResponse = put(caller, body);
         list_retentions(ListRetentionsRequest) -> ListRetentionsResponse = list(caller, body);
         list_tenants(ListTenantsRequest) -> ListTenantsResponse = tenants(caller, body);

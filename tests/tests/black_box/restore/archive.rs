@@ -46,7 +46,7 @@ pub(crate) fn lose_segments(directory: &Path) {
     }
 }
 
-fn segments(directory: &Path) -> BTreeSet<PathBuf> {
+pub(crate) fn segments(directory: &Path) -> BTreeSet<PathBuf> {
     let entries = segments_dir(directory).and_then(|dir| fs::read_dir(dir).ok());
     entries
         .into_iter()
@@ -134,7 +134,7 @@ async fn a_restore_of_older_data_serves_nothing_that_was_not_served_before_the_l
     .await;
     plain.run("redact --ref anna --seq 1 --reason other").await;
     let before = join_all(tenants.iter().map(served)).await;
-    until_saved(&cluster).await;
+    plain.run("policy await-backup").await;
     cluster.kill_all().await;
 
     let node = restore(&cluster, &data).await;
@@ -181,9 +181,16 @@ async fn only_a_decision_is_archived_and_a_failing_destination_refuses_none() {
     })
     .await;
     assert_eq!(unsaved(&cluster).await, 1);
-    assert_eq!(shop.run("subject show bert").await["backed_up"], false);
-    fs::remove_file(&log).unwrap();
-    fs::rename(&away, &log).unwrap();
+    let waiting = async {
+        shop.run("policy await-backup").await;
+        assert_eq!(shop.run("subject show bert").await["backed_up"], true);
+    };
+    let repair = async {
+        assert_eq!(shop.run("subject show bert").await["backed_up"], false);
+        fs::remove_file(&log).unwrap();
+        fs::rename(&away, &log).unwrap();
+    };
+    tokio::join!(waiting, repair);
     until_saved(&cluster).await;
 
     back_up(&cluster).await;

@@ -9,6 +9,7 @@ mod healing;
 mod incarnations;
 mod interrupted;
 mod key_change;
+mod leave_out;
 mod lost_group;
 mod lost_keys;
 mod minio;

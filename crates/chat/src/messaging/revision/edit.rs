@@ -162,7 +162,7 @@ impl ChatService {
                 true => Entry::Rectification(target.row.id, number),
                 false => Entry::Edit(target.row.id, number),
             };
-            let trace = Trace::Message(self.journal(&cached), entry);
+            let trace = Trace::Edit(self.journal(&cached), entry);
             self.note_edit(tenant_id, caller, &cached, &target, &sections)
                 .await?;
             let reply = loss.commit(operation, trace, unkept).await?;

@@ -3,7 +3,7 @@
 use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{Operation, Redact, RedactionReason, Reply, RevisionState};
-use eunoe_proto::record::ChangeKind;
+use eunoe_proto::record::{ChangeKind, LossOrigin};
 use eunoe_types::{MessageId, Seq, TenantId, TimeMs};
 
 use super::target::EditTarget;
@@ -100,14 +100,19 @@ impl ChatService {
             time: self.context.groups.clock().date_or_own(),
             reason,
         });
-        let first_reason = match target.row.revision_state {
-            RevisionState::Redacted { reason, .. } => reason,
-            RevisionState::Original | RevisionState::Edited { .. } => reason,
+        let mut origin = match reason {
+            RedactionReason::Withdrawn => LossOrigin::default(),
+            RedactionReason::Sensitive | RedactionReason::Abuse | RedactionReason::Other => {
+                self.ledger.loss_origin(tenant, caller).await?
+            }
         };
-        let trace = Trace::Message(
-            self.journal(cached),
-            Entry::Redaction(target.row.id, first_reason),
-        );
+        let mut first_reason = reason;
+        if let RevisionState::Redacted { reason, time, .. } = target.row.revision_state {
+            first_reason = reason;
+            origin.first_ms = time.0;
+        }
+        let entry = Entry::Redaction(target.row.id, first_reason);
+        let trace = Trace::Redaction(self.journal(cached), entry, &origin);
         let reply = loss.commit(operation, trace, unkept).await?;
         let Reply::Redacted(redacted) = reply else {
             return Err(reply_error(&reply));

@@ -62,4 +62,15 @@ impl PolicyService for Policy {
     async fn confirm_restore(&self, _: Request<ConfirmRestoreRequest>) -> RpcResult<ConfirmRestoreResponse> {
         unused()
     }
+
+    async fn leave_out_changes(
+        &self,
+        _: Request<LeaveOutChangesRequest>,
+    ) -> RpcResult<LeaveOutChangesResponse> {
+        unused()
+    }
+
+    async fn await_backup(&self, _: Request<AwaitBackupRequest>) -> RpcResult<AwaitBackupResponse> {
+        unused()
+    }
 }

@@ -1,7 +1,9 @@
 //! Confirms a restore. The restored data may be older than the statuses, so the cleanup of every ended
 //! purpose runs again, and the journal is replayed.
 
+mod leave_out;
 mod replay;
+mod saved;
 pub(super) mod stale;
 
 use eunoe_boxed::boxed;

@@ -17,8 +17,8 @@ use super::stale;
 use crate::subjects::RightsService;
 use crate::tenant_records::TenantRecords;
 
-/// Maximum lost rectifications that a response lists.
-const LISTED_MAX: usize = 1_000;
+/// Maximum messages that a response lists.
+pub(super) const LISTED_MAX: usize = 1_000;
 
 /// One pass through a journal.
 struct Replay<'a> {
@@ -115,6 +115,21 @@ impl RightsService {
         Ok(())
     }
 
+    /// Returns a message's position and state, unless the restored data is older than the message.
+    pub(super) async fn find_message(
+        &self,
+        id: &ConversationId,
+        message: MessageId,
+    ) -> ApiResult<Option<(Seq, RevisionState)>> {
+        let query = MessageAt {
+            id: *id,
+            viewer: Viewer::TENANT,
+            message: MessageRef::Id(message),
+        };
+        let page = self.context.groups.of(id).ask(query).await?;
+        Ok(page.messages.first().map(|(seq, row)| (*seq, row.revision_state)))
+    }
+
     /// Removes a participant, and returns whether they took part.
     async fn remove_again(&self, id: &ConversationId, kid: Kid) -> ApiResult<bool> {
         let group = self.context.groups.of(id);
@@ -146,17 +161,6 @@ fn is_applied(reply: &Reply) -> ApiResult<bool> {
 }
 
 impl Replay<'_> {
-    /// Returns a message's position and state, unless the restored data is older than the message.
-    async fn find(&self, id: &ConversationId, message: MessageId) -> ApiResult<Option<(Seq, RevisionState)>> {
-        let query = MessageAt {
-            id: *id,
-            viewer: Viewer::TENANT,
-            message: MessageRef::Id(message),
-        };
-        let page = self.rights.context.groups.of(id).ask(query).await?;
-        Ok(page.messages.first().map(|(seq, row)| (*seq, row.revision_state)))
-    }
-
     /// Redacts a message, also under a hold: its content was gone when that was placed.
     async fn redact(&self, id: &ConversationId, seq: Seq, reason: RedactionReason) -> ApiResult<bool> {
         if self.listed.is_some() {
@@ -186,7 +190,7 @@ impl Replay<'_> {
     ) -> ApiResult<()> {
         self.done.push(message);
         if let Some((seq, RevisionState::Original | RevisionState::Edited { .. })) =
-            self.find(id, message).await?
+            self.rights.find_message(id, message).await?
         {
             self.report.repeated_redactions += u64::from(self.redact(id, seq, reason).await?);
         }
@@ -195,7 +199,7 @@ impl Replay<'_> {
 
     /// Redacts content that is older than its author's edit. The newer content is lost.
     async fn edit(&mut self, id: &ConversationId, message: MessageId, number: u32) -> ApiResult<()> {
-        match self.find(id, message).await? {
+        match self.rights.find_message(id, message).await? {
             Some((_, state)) if state.edits() < number => {
                 self.redaction(id, message, RedactionReason::Other).await
             }
@@ -206,7 +210,8 @@ impl Replay<'_> {
     /// Redacts and reports content that is older than its rectification. The corrected content is lost.
     async fn rectification(&mut self, id: &ConversationId, message: MessageId, number: u32) -> ApiResult<()> {
         let Some((seq, state)) = self
-            .find(id, message)
+            .rights
+            .find_message(id, message)
             .await?
             .filter(|_| !self.done.contains(&message))
         else {

@@ -8,7 +8,7 @@ use eunoe_chat::storage::loss::Loss;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_desk::stale_details;
-use eunoe_proto::record::Job;
+use eunoe_proto::record::{Job, LossOrigin};
 use eunoe_proto::rights::Attribute;
 use eunoe_types::{TenantId, limits};
 
@@ -72,7 +72,15 @@ async fn remove_attributes(
                 .map(|name| RecordWrite::delete(name, Expected::Any))
                 .collect();
             drop(keys);
-            Loss::commit_attributes(journal, &[], false, writes, Unkept::NOTHING_LEFT).await?;
+            Loss::commit_attributes(
+                journal,
+                &[],
+                &LossOrigin::default(),
+                false,
+                writes,
+                Unkept::NOTHING_LEFT,
+            )
+            .await?;
             removed += 1;
         }
         if last.is_none() {

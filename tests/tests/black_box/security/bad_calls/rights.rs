@@ -48,6 +48,8 @@ const METHODS: &[(&str, &str)] = &[
     ),
     ("/eunoe.policy.v1.PolicyService/PutReferenceRule", "dpo"),
     ("/eunoe.policy.v1.PolicyService/ConfirmRestore", "dpo"),
+    ("/eunoe.policy.v1.PolicyService/LeaveOutChanges", "dpo"),
+    ("/eunoe.policy.v1.PolicyService/AwaitBackup", "dpo platform"),
     (
         rights!("ConsentService/GetNotice"),
         "dpo platform agent subject auditor",

@@ -67,11 +67,9 @@ pub(crate) enum PolicyCommand {
     },
     /// Unblock the tenant after a restore, once the lost withdrawals, restrictions and holds are repeated
     /// (role dpo)
-    ConfirmRestore {
-        /// Treat every consent as withdrawn. Use this if the lost withdrawals cannot be repeated
-        #[arg(long)]
-        void_consents: bool,
-    },
+    ConfirmRestore(restore::ConfirmArgs),
+    /// Wait until no restore can undo the erasures, withdrawals and other decisions made so far
+    AwaitBackup,
 }
 
 /// Which spellings of a subject reference are the same person.
@@ -100,7 +98,8 @@ pub(crate) async fn run(global: &Global, command: PolicyCommand) -> Result<(), F
         }
         PolicyCommand::History => history(global).await,
         PolicyCommand::References { rule } => references(global, rule).await,
-        PolicyCommand::ConfirmRestore { void_consents } => restore::confirm(global, void_consents).await,
+        PolicyCommand::ConfirmRestore(args) => restore::confirm(global, args).await,
+        PolicyCommand::AwaitBackup => restore::await_backup(global).await,
     }
 }
 
