@@ -1,16 +1,17 @@
 //! Saves each decision within seconds, as a segment of the control group's log (docs/design/erasure.md#the-archive).
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_backup::{Segment, SegmentName};
 use eunoe_core::StateView;
-use eunoe_core::control::{self, ArchiveRow, Command, ExportRow, GenesisRow, RecordArchive};
-use eunoe_types::{Fault, GroupId};
-use tokio::time::sleep;
+use eunoe_core::control::{self, ArchiveRow, BackupSetKind, Command, ExportRow, GenesisRow, RecordArchive};
+use eunoe_types::{Fault, GroupId, TimeMs};
+use tokio::time::{sleep, timeout};
 
 use super::{BARRIER_TIMEOUT, Backups, api_error};
-use crate::api_error::ApiResult;
+use crate::api_error::{ApiError, ApiResult};
 use crate::node_error::NodeError;
 use crate::telemetry::metrics;
 
@@ -21,14 +22,29 @@ const RETRY_DELAY: Duration = Duration::from_secs(3);
 /// A longer log is saved as key trees instead.
 const SEGMENT_BYTES_MAX: usize = 32 << 20;
 
-/// Saves the decisions whenever this node leads. Runs until the node shuts down.
+/// Saves the decisions whenever this node leads, or the leader has not. Runs until the node shuts down.
 pub async fn run(backups: Arc<Backups>) -> Result<(), NodeError> {
     let mut pruned = None;
+    // The number of decisions at each of the last two looks, and when this node last saved them for the leader.
+    let mut counted = [0; 2];
+    let mut saved_instead = 0;
     loop {
         sleep(INTERVAL).await;
-        if !backups.control().leadership().is_leader {
+        let row = backups.control().with_view(ArchiveRow::read)??;
+        let is_late = counted[0] > row.saved_decisions.max(saved_instead);
+        counted = [counted[1], row.decisions];
+        let saved = if backups.control().leadership().is_leader {
+            Box::pin(backups.archive(&mut pruned)).await
+        } else {
             pruned = None;
-        } else if let Err(error) = Box::pin(backups.archive(&mut pruned)).await {
+            match is_late {
+                true => Box::pin(backups.save_applied())
+                    .await
+                    .map(|()| saved_instead = row.decisions),
+                false => Ok(()),
+            }
+        };
+        if let Err(error) = saved {
             backups.note_error(&error);
             tracing::warn!(
                 reason = error.reason,
@@ -38,6 +54,15 @@ pub async fn run(backups: Arc<Backups>) -> Result<(), NodeError> {
             error.fault.map_or(Ok(()), Err)?;
             sleep(RETRY_DELAY).await;
         }
+    }
+}
+
+/// Saves the last decisions of a node that stops. The others may be gone already.
+pub async fn finish(backups: &Backups, limit: Duration) {
+    if !matches!(timeout(limit, Box::pin(backups.save_applied())).await, Ok(Ok(()))) {
+        tracing::warn!(
+            "failed to save the latest decisions; a restore loses them, unless another node saves them"
+        );
     }
 }
 
@@ -84,6 +109,65 @@ impl Backups {
         newest.map_or(0, |set| set.control_index).max(export.index)
     }
 
+    /// Saves the unsaved decisions that this node has applied. It needs no quorum, and records nothing.
+    async fn save_applied(&self) -> ApiResult<()> {
+        let progress = self.control().with_view(Progress::read)??;
+        let Some(Progress { genesis, export, row }) = progress.filter(|it| it.row.unsaved() > 0) else {
+            return Ok(());
+        };
+        // The row is from a view, which may be ahead of what is announced as applied.
+        let _announced_or_slow = self.control().wait_announced(INTERVAL).await;
+        let last = self.control().applied().unwrap_or_default().index;
+        self.check_site()?;
+        self.check_directory_for_export().await?;
+        // Only their writer knows of scheduled key trees.
+        let newest = self.list_newest(BackupSetKind::Keys, 1).await?.pop();
+        let newest = newest.and_then(|set| Some(set.manifest?.0.header));
+        let newest = newest.filter(|it| (it.incarnation, it.epoch) == (genesis.incarnation, export.epoch));
+        let first = newest
+            .map_or(0, |it| it.control_index)
+            .max(export.index)
+            .max(row.saved_index)
+            + 1;
+        match self
+            .put_excerpt(&genesis, first..=last, row.unsaved_since)
+            .await?
+        {
+            true => Ok(()),
+            false => Err(ApiError::unavailable(
+                "NO_QUORUM",
+                "only a leader can save so long a log",
+            )),
+        }
+    }
+
+    /// Uploads a segment. Returns false if the log lacks some of these entries, or they are too many.
+    async fn put_excerpt(
+        &self,
+        genesis: &GenesisRow,
+        indexes: RangeInclusive<u64>,
+        saved: TimeMs,
+    ) -> ApiResult<bool> {
+        let name = SegmentName::new(genesis, *indexes.start(), *indexes.end());
+        let excerpt = self
+            .parts
+            .raft
+            .log_excerpt(GroupId::CONTROL, indexes, SEGMENT_BYTES_MAX);
+        let Some(entries) = excerpt.await else {
+            return Ok(false);
+        };
+        if !entries.is_empty() {
+            let bytes = entries.iter().map(|it| it.len() as u64).sum();
+            let segment = Segment { saved, entries };
+            self.destination
+                .put_segment(name, &segment)
+                .await
+                .map_err(api_error)?;
+            metrics::count(&metrics::BACKUP_UPLOADED, bytes, &[]);
+        }
+        Ok(true)
+    }
+
     async fn save_decisions(&self) -> ApiResult<()> {
         let control = self.control();
         let Some(Progress { genesis, export, row }) = control.with_view(Progress::read)?? else {
@@ -100,22 +184,8 @@ impl Backups {
             let removed = self.destination.remove_segments(&genesis, u64::MAX);
             removed.await.map_err(api_error)?;
         }
-        let excerpt = self
-            .parts
-            .raft
-            .log_excerpt(GroupId::CONTROL, first..=last, SEGMENT_BYTES_MAX);
-        match excerpt.await {
-            Some(entries) if entries.is_empty() => {}
-            Some(entries) => {
-                let bytes = entries.iter().map(|it| it.len() as u64).sum();
-                let segment = Segment { saved: time, entries };
-                let stored = self
-                    .destination
-                    .put_segment(SegmentName::new(&genesis, first, last), &segment);
-                stored.await.map_err(api_error)?;
-                metrics::count(&metrics::BACKUP_UPLOADED, bytes, &[]);
-            }
-            None => drop(self.export().await?),
+        if !self.put_excerpt(&genesis, first..=last, time).await? {
+            self.export().await?;
         }
         let record = Command::RecordArchive(RecordArchive {
             index: last,

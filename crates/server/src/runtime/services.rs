@@ -165,10 +165,21 @@ pub(super) async fn clients(
         backups: backups.clone(),
     };
     let served = client_service(core, services.clone(), network, stores, stop).await?;
+    let last_backups = backups.clone();
     let service = async move {
         served.await?;
+        let last_decisions = async {
+            if let Some(backups) = last_backups {
+                archive::finish(&backups, ledger_run::LAST_FLUSH).await;
+            }
+        };
         let last_events = trail.stop(ledger_run::LAST_PROPOSAL);
-        tokio::join!(ledger_run::finish(shared, &services.ledger), last_events).0
+        tokio::join!(
+            ledger_run::finish(shared, &services.ledger),
+            last_events,
+            last_decisions
+        )
+        .0
     };
     let content = async {
         let Some(unsealed) = stop.run_until_cancelled(core.unseal()).await else {

@@ -37,6 +37,9 @@ pub fn to_text(backups: &BackupStatus, nodes: &[Node]) -> String {
         (false, true) => "backups: the current key trees are exported",
         (false, false) => "backups: NO NODE CONFIRMS that the destination has the current key trees",
     });
+    if backups.unsaved_decisions > 0 {
+        exported += &format!("; decisions NOT SAVED yet: {}", backups.unsaved_decisions);
+    }
     if !lacking.is_empty() {
         exported += &format!(
             "; nodes whose destination LACKS THE LAST EXPORT: {}",

@@ -151,6 +151,22 @@ async fn a_restore_of_older_data_serves_nothing_that_was_not_served_before_the_l
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn nodes_that_stop_together_save_their_last_decision() {
+    let directory = tempfile::tempdir().unwrap();
+    let cluster = start(directory.path(), SHORT_LEASE).await;
+    let mut shop = Tenant::with_policy(&cluster, "stopped").await;
+    shop.chat("anna").await;
+    let data = back_up(&cluster).await;
+    shop.run("redact --ref anna --seq 1 --reason other").await;
+    cluster.stop().await;
+
+    let node = restore(&cluster, &data).await;
+    shop.endpoint = Some(node.endpoint());
+    shop.run("policy confirm-restore").await;
+    shop.assert_texts("--ref anna", &["REDACTED"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn only_a_decision_is_archived_and_a_failing_destination_refuses_none() {
     let directory = tempfile::tempdir().unwrap();
     let cluster = start(directory.path(), SHORT_LEASE).await;
