@@ -89,7 +89,7 @@ impl DeskService {
         let attempt = || async {
             let group = self.context.groups.of(id);
             if self.gate.awaits_confirmation(cached.tenant())? {
-                Box::pin(stale_details::remove(&self.chat, self.chat.journal(cached))).await?;
+                Box::pin(stale_details::remove(&self.chat, self.chat.journal(cached), None)).await?;
             }
             let version = group.ask(data::DeskOf(*id)).await?.version;
             let applied = self

@@ -25,7 +25,7 @@ use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{DeskAction, Operation};
 use eunoe_core::record::{RecordName, RecordWrite};
 use eunoe_proto::desk::UpdateConversationRequest;
-use eunoe_proto::record::{ChangeKind, Details, ReadMarker};
+use eunoe_proto::record::{ChangeKind, Details, LossOrigin, ReadMarker};
 use eunoe_types::{Kid, Seq, limits};
 use prost::Message as _;
 
@@ -107,6 +107,7 @@ fn lost(old: &Details, new: &Details) -> Vec<u64> {
         fields,
         title,
         has_only_title: _,
+        incarnation: _,
     } = old;
     let labels = labels.iter().filter(|label| !new.labels.contains(label));
     let fields = fields
@@ -118,6 +119,20 @@ fn lost(old: &Details, new: &Details) -> Vec<u64> {
         .chain(fields.map(|(name, _)| hash(Value::Field, name)))
         .chain(title)
         .collect()
+}
+
+/// Returns the hashes of the names that a change sets or deletes.
+fn named(change: &UpdateConversationRequest) -> Vec<u64> {
+    let labels = change.add_labels.iter().chain(&change.remove_labels);
+    let names = labels.map(|it| hash(Value::Label, it));
+    names
+        .chain(change.fields.keys().map(|it| hash(Value::Field, it)))
+        .chain(change.title.as_ref().map(|_| hash(Value::Title, "")))
+        .collect()
+}
+
+fn only_deletes(change: &UpdateConversationRequest) -> bool {
+    change.add_labels.is_empty() && change.fields.values().chain(&change.title).all(String::is_empty)
 }
 
 /// Drops what was removed or overwritten before, because a restore or a recovery may have lost that change.
@@ -212,11 +227,20 @@ impl DeskService {
             .note_conversation_change(target.tenant, caller, ChangeKind::Conversation, &cached)
             .await?;
         let (name, keys) = self.details_record(&rules, &cached, target.purpose)?;
-        let action = DeskAction::Write(self.details_writes(name, keys, &stored, &change, &new)?);
+        let mut origin = match only_deletes(&change) {
+            true => self.ledger.loss_origin(target.tenant, caller).await?,
+            false => LossOrigin::default(),
+        };
+        origin.incarnation = self.context.incarnation(records.groups.recovery_of(id))?.0;
+        let journal = self.chat.journal(&cached);
+        journal
+            .supersede(Entry::Details, &named(&change), &origin)
+            .await?;
+        let action =
+            DeskAction::Write(self.details_writes(name, keys, &stored, &change, &new, origin.incarnation)?);
         match unkept {
             Some(unkept) => {
-                let origin = self.ledger.loss_origin(target.tenant, caller).await?;
-                let trace = Trace::Details(self.chat.journal(&cached), &lost, &origin);
+                let trace = Trace::Details(journal, &lost, &origin);
                 done(&loss.commit(Operation::Desk(*id, action), trace, unkept).await?)?;
             }
             None => self.apply_action(id, action).await?,
@@ -258,6 +282,7 @@ impl DeskService {
         stored: &[Opened<Details>],
         change: &UpdateConversationRequest,
         new: &Details,
+        incarnation: u32,
     ) -> ApiResult<Vec<RecordWrite>> {
         let records = self.context.records();
         let own = stored.iter().find(|it| it.name == name);
@@ -265,7 +290,10 @@ impl DeskService {
             has_only_title: true,
             ..Details::default()
         };
-        let details = updated(own.map_or(first, |it| it.value.clone()), change)?;
+        let details = Details {
+            incarnation,
+            ..updated(own.map_or(first, |it| it.value.clone()), change)?
+        };
         let mut writes = vec![records.put(name.clone(), &keys, unchanged(own), &details)?];
         // What the change removes or overwrites also leaves the records of other purposes.
         for other in stored.iter().filter(|it| it.name != name) {

@@ -13,7 +13,7 @@ use eunoe_chat::storage::value_names::hash;
 use eunoe_chat::storage::version;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{ConversationOf, DeskAction, DeskOf, Operation, Rejection, Reply};
-use eunoe_proto::record::Details;
+use eunoe_proto::record::{Details, Losses};
 use eunoe_types::ConversationId;
 
 /// Number of raises of a version that are proposed together.
@@ -23,9 +23,9 @@ fn count(details: &Details) -> u64 {
     (details.labels.len() + details.fields.len()) as u64 + u64::from(!details.title.is_empty())
 }
 
-/// Removes a conversation's stale details, and returns their number. Until a restore is confirmed, this must precede
-/// whatever raises the conversation's version, because the version shows what is stale.
-pub async fn remove(chat: &ChatService, journal: Journal<'_>) -> ApiResult<u64> {
+/// Removes a conversation's stale details, and returns their number. The conversation's version shows what is stale.
+/// So until a restore is confirmed, this must precede whatever raises it, or get the `restored` one.
+pub async fn remove(chat: &ChatService, journal: Journal<'_>, restored: Option<u64>) -> ApiResult<u64> {
     let records = journal.records;
     let id = ConversationId(journal.owner.0);
     let Some(losses) = journal.losses(Entry::Details)? else {
@@ -39,25 +39,40 @@ pub async fn remove(chat: &ChatService, journal: Journal<'_>) -> ApiResult<u64> 
     if row.is_none() {
         return journal.retire_details(losses).await.map(|()| 0);
     }
-    let lost = losses.value.last;
-    let Some(last) = lost.values().max().filter(|last| **last >= desk.version) else {
+    let Losses {
+        last: lost,
+        incarnations,
+        ..
+    } = losses.value;
+    let version = restored.map_or(desk.version, |it| it.min(desk.version));
+    let Some(last) = lost
+        .values()
+        .max()
+        .filter(|last| **last >= version || !incarnations.is_empty())
+    else {
         return Ok(0);
     };
-    let is_stale = |value, name: &str| lost.get(&hash(value, name)) >= Some(&desk.version);
+    // Data of an earlier incarnation can have any version, if a restore went back to it twice.
+    let is_stale = |value, name: &str, set_in: u32| {
+        let name = hash(value, name);
+        lost.get(&name) >= Some(&version) || incarnations.get(&name) > Some(&set_in)
+    };
     let mut writes = Vec::new();
     let mut removed = 0;
     for stored in stored_details(records, &Permitted::for_write(details_name(&id)), &[]).await? {
         let mut kept = stored.value.clone();
-        kept.labels.retain(|label| !is_stale(Value::Label, label));
-        kept.fields.retain(|name, _| !is_stale(Value::Field, name));
-        kept.title.retain(|_| !is_stale(Value::Title, ""));
+        let set_in = kept.incarnation;
+        kept.labels.retain(|label| !is_stale(Value::Label, label, set_in));
+        kept.fields
+            .retain(|name, _| !is_stale(Value::Field, name, set_in));
+        kept.title.retain(|_| !is_stale(Value::Title, "", set_in));
         if kept != stored.value {
             removed += count(&stored.value) - count(&kept);
             writes.push(records.replace(&stored, &kept)?);
         }
     }
     let mut actions = Vec::from_iter((removed > 0).then_some(DeskAction::Write(writes)));
-    let untitled = is_stale(Value::Title, "");
+    let untitled = is_stale(Value::Title, "", 0);
     let encrypted;
     if untitled && chat.first_title(&id).await?.is_some_and(|it| !it.is_empty()) {
         encrypted = chat.encrypt_untitled(&id).await?;

@@ -199,8 +199,8 @@ fn report(restored: &restore::Restored) {
     // A restore that an earlier release started has not recorded it.
     if restored.data_saved_ms > 0 {
         eprintln!(
-            "the data is from {}: later messages, edits, redactions, rectifications and removals of participants are \
-             lost, except those that `eunoe policy confirm-restore` repeats",
+            "the data is from {}: later messages and values are lost, and `eunoe policy confirm-restore` repeats the later \
+             redactions, deletions and removals of participants",
             time(restored.data_saved_ms)
         );
     }

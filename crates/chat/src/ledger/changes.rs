@@ -134,11 +134,12 @@ impl AccessLedger {
             person: person.map(|kid| kid.0.to_vec()).unwrap_or_default().into(),
             first_ms: now,
             last_ms: now,
-            earlier: None,
+            ..LossOrigin::default()
         })
     }
 
-    /// Starts a change. `None` for a tenant without a policy. The ledger never refuses an erasure.
+    /// Starts a change. `None` for a tenant without a policy. The ledger never refuses an erasure, and a full one no end of a
+    /// purpose.
     async fn start_change(
         &self,
         tenant_id: &TenantId,
@@ -155,7 +156,7 @@ impl AccessLedger {
             change.kind,
             ChangeKind::ConversationErasure | ChangeKind::SubjectErasure | ChangeKind::TenantErasure
         );
-        if !is_erasure {
+        if !is_erasure && change.kind != ChangeKind::PurposeEnd {
             self.require_space().await?;
         }
         if let Err(error) = self.require_mark().await

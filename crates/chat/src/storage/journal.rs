@@ -188,6 +188,39 @@ impl Journal<'_> {
         records.write_control(self.tenant, writes).await
     }
 
+    /// Notes a call that sets or deletes these names, whether or not it loses a value. Unless it repeats their last loss,
+    /// that can no longer be left out, because the value from before it would undo this call.
+    pub async fn supersede(self, entry: Entry, names: &[u64], origin: &LossOrigin) -> ApiResult<()> {
+        let Some(stored) = self.losses(entry)? else {
+            return Ok(());
+        };
+        let mut losses = stored.value.clone();
+        for name in names {
+            let new = losses.origins.remove(name).map(|it| repeated(&it, origin));
+            losses
+                .origins
+                .extend(new.filter(|it| !it.role.is_empty()).map(|it| (*name, it)));
+        }
+        if losses == stored.value {
+            return Ok(());
+        }
+        self.write(vec![self.records.replace(&stored, &losses)?], false)
+            .await
+    }
+
+    /// Whether a message's content with this number of edits was replaced later.
+    pub fn has_later_edit(self, message: MessageId, edits: u32) -> ApiResult<bool> {
+        for entry in [Entry::Rectification(message, edits), Entry::Edit(message, edits)] {
+            let after = entry.name(self.owner);
+            let mut prefix = after.clone();
+            prefix.id.truncate(1 + size_of::<MessageId>());
+            if !self.records.rows(&prefix, Some(&after), 1)?.is_empty() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Adds to an entry's content. A binding write also makes a re-key due.
     pub(super) async fn add(
         self,

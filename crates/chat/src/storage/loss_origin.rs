@@ -13,13 +13,13 @@ fn is_same_requester(one: &LossOrigin, other: &LossOrigin) -> bool {
     one.role == other.role && one.person == other.person
 }
 
-/// Returns the origin of a redaction that is requested again. With two requesters, it is not the mistake of one.
+/// Returns the origin of a loss that is requested again. With two requesters, it is not the mistake of one.
 pub(super) fn repeated(stored: &LossOrigin, new: &LossOrigin) -> LossOrigin {
     match is_same_requester(stored, new) {
         true => LossOrigin {
             first_ms: stored.first_ms.min(new.first_ms),
             last_ms: stored.last_ms.max(new.last_ms),
-            ..new.clone()
+            ..stored.clone()
         },
         false => LossOrigin::default(),
     }
@@ -28,6 +28,9 @@ pub(super) fn repeated(stored: &LossOrigin, new: &LossOrigin) -> LossOrigin {
 /// Adds losses, each with the hash of its name and its version or time.
 pub(super) fn with_losses(mut losses: Losses, lost: &[(u64, u64)], origin: &LossOrigin) -> Losses {
     for &(name, at) in lost {
+        if origin.incarnation > 1 {
+            losses.incarnations.insert(name, origin.incarnation);
+        }
         let before = losses.last.get(&name).copied();
         let stored = losses.origins.remove(&name);
         let origin = match before.cmp(&Some(at)) {
@@ -50,6 +53,7 @@ pub(super) fn with_losses(mut losses: Losses, lost: &[(u64, u64)], origin: &Loss
     {
         losses.last.remove(&oldest);
         losses.origins.remove(&oldest);
+        losses.incarnations.remove(&oldest);
     }
     losses
 }
@@ -62,6 +66,9 @@ pub fn leave_out(losses: &mut Losses, is_selected: impl Fn(&LossOrigin) -> bool)
             return true;
         }
         losses.last.remove(name);
+        if origin.earlier.is_none() {
+            losses.incarnations.remove(name);
+        }
         losses.last.extend(origin.earlier.map(|at| (*name, at)));
         false
     });

@@ -39,6 +39,7 @@ pub fn of_details<'a>(naming: &'a Naming, details: &'a Details) -> impl Iterator
         fields,
         title,
         has_only_title: _,
+        incarnation: _,
     } = details;
     let fields = fields.iter().flat_map(|(name, value)| [name, value]);
     [

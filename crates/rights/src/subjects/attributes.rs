@@ -19,6 +19,7 @@ use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_proto::policy::Purpose;
+use eunoe_proto::record::LossOrigin;
 use eunoe_proto::rights::{
     Attribute, GetAttributesRequest, GetAttributesResponse, SetAttributesRequest, SetAttributesResponse,
 };
@@ -159,7 +160,11 @@ impl RightsService {
             .await?;
         let records = self.context.records();
         let kid = subject.kid()?;
-        let origin = self.ledger.loss_origin(&subject.tenant_id, caller).await?;
+        let origin = match change.attributes.iter().all(|it| it.value.is_empty()) {
+            true => self.ledger.loss_origin(&subject.tenant_id, caller).await?,
+            // A new value may correct the old one.
+            false => LossOrigin::default(),
+        };
         let journal = |owner| Journal {
             records,
             tenant: subject.tenant,

@@ -186,7 +186,7 @@ impl RightsService {
             }
             let tenant_id =
                 TenantId::new(&work.tenant).map_err(|_| Fault::broken("a job's tenant is malformed"))?;
-            for owner in owners {
+            for (at, owner) in owners.into_iter().enumerate() {
                 self.context.barrier_of_all().await?;
                 let records = self.context.records();
                 stale::remove(
@@ -197,6 +197,7 @@ impl RightsService {
                         tenant,
                         owner,
                     },
+                    work.stale_versions.get(at).copied(),
                 )
                 .await?;
             }

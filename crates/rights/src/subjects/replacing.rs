@@ -94,6 +94,12 @@ impl RightsService {
         // page, change too often to make a re-key due.
         let is_binding = !purpose.recipients.is_empty()
             || attributes.iter().any(|it| purpose.identifying.contains(&it.name));
+        let named = attributes
+            .iter()
+            .map(|it| hash(Value::Attribute, attribute_id(&purpose.name, &it.name)));
+        journal
+            .supersede(Entry::Attributes, &Vec::from_iter(named), origin)
+            .await?;
         let lost = Vec::from_iter(replaced.into_iter().map(loss_of));
         Loss::commit_attributes(*journal, &lost, origin, is_binding, writes, unkept).await?;
         Ok(true)

@@ -7,7 +7,17 @@ use crate::common::tenant::{POLICY, Tenant};
 use crate::erasure::SHORT_LEASE;
 use crate::rights::restore::{back_up, restore, start};
 
-const PEOPLE: [&str; 7] = ["loop", "early", "late", "withdrawn", "own", "both", "named"];
+const PEOPLE: [&str; 9] = [
+    "corrected",
+    "edited",
+    "loop",
+    "early",
+    "late",
+    "withdrawn",
+    "own",
+    "both",
+    "named",
+];
 
 fn redact(who: &str) -> String {
     format!("redact --ref {who} --purpose support --seq 1 --reason sensitive")
@@ -40,6 +50,7 @@ async fn only_the_changes_of_one_requester_in_one_period_are_left_out() {
     let data = back_up(&cluster).await;
 
     shop.run(&redact("early")).await;
+    shop.run("edit --ref edited --seq 1 --text new").await;
     let since = now().await;
     for line in [
         redact("loop"),
@@ -47,6 +58,10 @@ async fn only_the_changes_of_one_requester_in_one_period_are_left_out() {
         redact("early"),
         redact("both"),
         redact("erased"),
+        redact("edited"),
+        "subject set corrected email=right@x.eu".into(),
+        "subject set late email=".into(),
+        "conversation update --ref late --unlabel urgent".into(),
         format!("{} {}", redact("both"), shop.token("subject", "both").await),
         format!("{} {}", redact("own"), shop.token("subject", "own").await),
         "redact --ref withdrawn --seq 1 --reason withdrawn".into(),
@@ -59,6 +74,8 @@ async fn only_the_changes_of_one_requester_in_one_period_are_left_out() {
     }
     let end = now().await;
     shop.run(&redact("late")).await;
+    shop.run("subject set late email=").await;
+    shop.run("conversation update --ref late --unlabel urgent").await;
     let script = shop.token("platform", "script").await;
     shop.run(&format!("{} {script}", redact("named"))).await;
     let confirm = format!("policy confirm-restore --leave-out-role platform --since {since} --until {end}");
@@ -81,13 +98,15 @@ async fn only_the_changes_of_one_requester_in_one_period_are_left_out() {
     shop.assert_refused("read --ref loop", "RESTORE_UNCONFIRMED")
         .await;
     let left_out = shop.run(&format!("{confirm} --yes")).await["left_out"].take();
-    assert_eq!(preview["selected"], left_out);
     let shown = shop.run("conversation show --ref loop").await;
     let redactions = json!([{"conversation": shown["id"], "seq": 1}]);
-    assert_eq!(
-        left_out,
-        json!({"redaction_count": 1, "redactions": redactions, "value_count": 2})
-    );
+    for report in [&preview["selected"], &left_out] {
+        assert_eq!(report["redactions"], redactions);
+        assert_eq!([&report["redaction_count"], &report["value_count"]], [1, 2]);
+    }
+    for who in ["corrected", "late"] {
+        assert!(shop.run(&format!("subject get {who}")).await["attributes"]["email"].is_null());
+    }
 
     assert_eq!(shown["labels"], json!(["urgent"]));
     assert_eq!(
@@ -95,7 +114,7 @@ async fn only_the_changes_of_one_requester_in_one_period_are_left_out() {
         "loop@x.eu"
     );
     shop.assert_texts("--ref loop", &["help", "-"]).await;
-    for who in ["early", "late", "withdrawn", "own", "both", "named"] {
+    for who in ["early", "late", "withdrawn", "own", "both", "named", "edited"] {
         shop.assert_texts(&format!("--ref {who}"), &["REDACTED", "offer"])
             .await;
     }

@@ -5,6 +5,7 @@ use eunoe_tests::wait::until_true;
 
 use crate::common::markers::{Dump, PERSON, all, marker, plant, rename};
 use crate::common::tenant::Tenant;
+use crate::restore::world::{HandOverProcess, NewNode};
 use crate::rights::restore::{back_up, restore, start};
 
 /// Also releases the hold among the markers.
@@ -128,7 +129,10 @@ async fn no_waiting_erasure_hold_or_removal_keeps_a_stale_value() {
             .await;
     }
     shop.run(&format!("{set}=new@example.com")).await;
-    shop.run("conversation remove --ref removed agent/1").await;
+    for name in ["removed", "chat"] {
+        shop.run(&format!("conversation remove --ref {name} agent/1"))
+            .await;
+    }
     let mut waiting = Vec::new();
     for target in [
         "subject erase person",
@@ -162,4 +166,37 @@ async fn no_waiting_erasure_hold_or_removal_keeps_a_stale_value() {
     }
     let attributes = shop.lines("subject get person --purpose marketing").await;
     assert!(!format!("{attributes:?}").contains("old@"), "{attributes:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_second_restore_to_later_data_repeats_the_deletions_made_after_the_first() {
+    let directory = tempfile::tempdir().unwrap();
+    let cluster = start(directory.path(), &["--epoch-period", "5", "--lease", "5"]).await;
+    let mut shop = Tenant::with_policy(&cluster, "twice").await;
+    shop.chat("anna").await;
+    shop.run("conversation update --ref anna --label old --label kept")
+        .await;
+    let earlier = back_up(&cluster).await;
+    // This raises the conversation's version.
+    shop.run("conversation add --ref anna --agent agent/1").await;
+    let later = back_up(&cluster).await;
+    cluster.stop().await;
+
+    let mut first = restore(&cluster, &earlier).await;
+    shop.endpoint = Some(first.endpoint());
+    shop.run("policy confirm-restore").await;
+    shop.run("conversation update --ref anna --unlabel old").await;
+    shop.run("policy await-backup").await;
+    first.stop().await;
+
+    let mut second = NewNode::configure(&cluster, 6, &[]);
+    let holder = HandOverProcess::of(&cluster, &first, &second).await;
+    second.restore(&["--data", &later]).await.unwrap();
+    holder.done().await;
+    second.start();
+    second.client(&cluster, "operator", "").await;
+    shop.endpoint = Some(second.endpoint());
+    shop.run("policy confirm-restore").await;
+    let shown = shop.run("conversation show --ref anna").await;
+    assert_eq!(shown["labels"], serde_json::json!(["kept"]));
 }

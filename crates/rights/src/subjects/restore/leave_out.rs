@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use eunoe_boxed::boxed;
 use eunoe_chat::records::unchanged;
-use eunoe_chat::storage::journal::Entry;
+use eunoe_chat::storage::journal::{Entry, Journal};
 use eunoe_chat::storage::loss_origin::leave_out;
 use eunoe_chat::wire::optional_time;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
@@ -16,6 +16,7 @@ use eunoe_proto::record::{LossOrigin, Losses};
 use eunoe_types::{ConversationId, Fault, Kid, Role, TenantId, limits};
 
 use super::replay::LISTED_MAX;
+use crate::stored::fence_of;
 use crate::subjects::RightsService;
 use crate::tenant_records::TenantRecords;
 
@@ -64,7 +65,7 @@ impl RightsService {
             let mut writes = Vec::new();
             for (name, row) in rows {
                 writes.extend(
-                    self.without_selected(name, row, &selection, &mut response)
+                    self.without_selected(tenant, name, row, &selection, &mut response)
                         .await?,
                 );
             }
@@ -113,25 +114,41 @@ impl RightsService {
     /// Returns the write that takes the selected losses out of an entry, and adds them to the response.
     async fn without_selected(
         &self,
+        tenant: Kid,
         name: RecordName,
         row: StoredRecord,
         selection: &Selection,
         response: &mut LeaveOutChangesResponse,
     ) -> ApiResult<Option<RecordWrite>> {
         let records = self.context.records();
-        match Entry::parse(&name).map_err(Fault::from)? {
+        let owner = name.owner;
+        let entry = Entry::parse(&name).map_err(Fault::from)?;
+        if fence_of(&self.context, owner)?.is_some() {
+            let may_be_selected = matches!(entry, Entry::Redaction(..) | Entry::Details | Entry::Attributes);
+            response.fenced_count += u64::from(may_be_selected);
+            return Ok(None);
+        }
+        match entry {
             Entry::Redaction(message, _) => {
-                let id = ConversationId(name.owner.0);
+                let id = ConversationId(owner.0);
                 let entry = records.open::<LossOrigin>(name, row)?;
                 let Some(entry) = entry.filter(|it| selection.includes(&it.value)) else {
                     return Ok(None);
                 };
-                // Otherwise there is no content to bring back.
-                let Some((seq, RevisionState::Original | RevisionState::Edited { .. })) =
-                    self.find_message(&id, message).await?
-                else {
+                let Some((seq, state)) = self.find_message(&id, message).await? else {
                     return Ok(None);
                 };
+                let journal = Journal {
+                    records,
+                    tenant,
+                    owner,
+                };
+                // There is then no content to bring back.
+                if matches!(state, RevisionState::Redacted { .. })
+                    || journal.has_later_edit(message, state.edits())?
+                {
+                    return Ok(None);
+                }
                 response.redaction_count += 1;
                 if response.redactions.len() < LISTED_MAX {
                     response.redactions.push(LeftOutRedaction {

@@ -96,11 +96,11 @@ impl RightsService {
                     Entry::Import(..) | Entry::FormerDetails => {}
                     Entry::Removal(_) | Entry::Details | Entry::Attributes if replay.listed.is_some() => {}
                     Entry::Details | Entry::Attributes => {
-                        replay.report.removed_values += stale::remove(self, tenant_id, own).await?
+                        replay.report.removed_values += stale::remove(self, tenant_id, own, None).await?
                     }
                     Entry::Removal(kid) => {
                         // A removal raises the version.
-                        replay.report.removed_values += stale::remove(self, tenant_id, own).await?;
+                        replay.report.removed_values += stale::remove(self, tenant_id, own, None).await?;
                         let is_repeated = retry_conflicts(|| self.remove_again(&id, kid)).await?;
                         replay.report.repeated_removals += u64::from(is_repeated);
                     }

@@ -11,8 +11,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::subjects::RightsService;
 
-/// The archive saves a decision within this time, unless the destination fails.
-const WAIT: Duration = Duration::from_secs(5);
+/// The archive saves a decision within this time, even after an election, unless the destination fails.
+const WAIT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 impl RightsService {
@@ -37,7 +37,7 @@ impl RightsService {
             if Instant::now() >= deadline {
                 let message =
                     "the decisions are in effect, but the backup destination does not have them yet";
-                return Err(ApiError::unavailable("DECISIONS_UNSAVED", message));
+                return Err(ApiError::precondition("DECISIONS_UNSAVED", message));
             }
             sleep(POLL_INTERVAL).await;
         }

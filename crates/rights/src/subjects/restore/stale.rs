@@ -6,11 +6,12 @@ use eunoe_chat::storage::journal::{Entry, Journal};
 use eunoe_chat::storage::keeping::Unkept;
 use eunoe_chat::storage::loss::Loss;
 use eunoe_cluster::api_error::ApiResult;
+use eunoe_core::data::DeskOf;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_desk::stale_details;
 use eunoe_proto::record::{Job, LossOrigin};
 use eunoe_proto::rights::Attribute;
-use eunoe_types::{TenantId, limits};
+use eunoe_types::{ConversationId, TenantId, limits};
 
 use crate::notifier::item::update_name;
 use crate::stored::fence_of;
@@ -19,20 +20,28 @@ use crate::subjects::reinstate::reinstatement_of;
 use crate::subjects::replacing::loss_of;
 
 /// Removes the stale values of a person or a conversation, and returns their number. A fenced key opens neither
-/// them nor the entry, so they are left to the cancellation of its erasure.
+/// them nor the entry, so they are left to the cancellation of its erasure, which passes the `restored` version.
 pub(in crate::subjects) async fn remove(
     rights: &RightsService,
     tenant: &TenantId,
     journal: Journal<'_>,
+    restored: Option<u64>,
 ) -> ApiResult<u64> {
     let Some((_, erasure)) = fence_of(&rights.context, journal.owner)? else {
-        let details = Box::pin(stale_details::remove(&rights.chat, journal)).await?;
+        let details = Box::pin(stale_details::remove(&rights.chat, journal, restored)).await?;
         return Ok(details + Box::pin(remove_attributes(rights, tenant, journal)).await?);
     };
+    let id = ConversationId(journal.owner.0);
+    let version = rights.context.groups.of(&id).ask(DeskOf(id)).await?.version;
     let change = |job: &mut Job| {
-        let owners = &mut reinstatement_of(job, tenant).stale_owners;
-        if owners.iter().all(|it| it[..] != journal.owner.0) {
-            owners.push(journal.owner.0.to_vec().into());
+        let work = reinstatement_of(job, tenant);
+        work.stale_versions.resize(work.stale_owners.len(), u64::MAX);
+        match work.stale_owners.iter().position(|it| it[..] == journal.owner.0) {
+            Some(at) => work.stale_versions[at] = version.min(work.stale_versions[at]),
+            None => {
+                work.stale_owners.push(journal.owner.0.to_vec().into());
+                work.stale_versions.push(version);
+            }
         }
     };
     rights.change_job(journal.tenant, erasure.target, &change).await?;

@@ -52,6 +52,7 @@ fn left_out_json(left_out: &LeaveOutChangesResponse) -> Value {
         "redaction_count": left_out.redaction_count,
         "redactions": Value::from_iter(redactions),
         "value_count": left_out.value_count,
+        "fenced_count": left_out.fenced_count,
     })
 }
 
@@ -88,6 +89,12 @@ pub(super) async fn confirm(global: &Global, args: ConfirmArgs) -> Result<(), Fa
             ..Default::default()
         };
         left_out = Some(client.leave_out_changes(selection).await?);
+    }
+    if let Some(count @ 1..) = left_out.as_ref().map(|it| it.fenced_count) {
+        let warning = format!(
+            "changes that a waiting erasure hides, and that are repeated unless you cancel it first: {count}"
+        );
+        output::warn(global.output, &warning);
     }
     if let Some(selected) = left_out.as_ref().filter(|_| !args.yes) {
         let json = json!({"confirmed": false, "selected": left_out_json(selected)});
