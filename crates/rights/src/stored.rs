@@ -2,11 +2,13 @@
 //! here passes a barrier.
 
 use eunoe_chat::call::CallContext;
+use eunoe_chat::gate::permit;
 use eunoe_chat::ledger::AccessLedger;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control::{self, Command, Deferral, ErasureRow, KeyState, RequestErasure};
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::record::{Job, Status};
+use eunoe_proto::rights::PurposeState;
 use eunoe_types::{ErasureId, Fault, Kid, TimeMs};
 
 /// Parses a key id in a record.
@@ -27,6 +29,34 @@ pub(crate) async fn reference_of(
         Some(status) => Ok(status.value.reference),
         None => ledger.reference_of(kid).await,
     }
+}
+
+/// Stores the reference of a person with a consent, who may have no data that names them. A cancellation of their erasure
+/// needs it to join the key that the reference gets meanwhile.
+pub(crate) async fn keep_reference(
+    context: &CallContext,
+    tenant: Kid,
+    kid: Kid,
+    reference: &str,
+) -> ApiResult<()> {
+    let records = context.records();
+    let has_consent = |status: &Status| {
+        status
+            .purposes
+            .iter()
+            .any(|it| permit::state(it) == PurposeState::Consented)
+    };
+    let stored = records.get::<Status>(&RecordName::new(Collection::Status, kid, []))?;
+    let Some(stored) = stored.filter(|it| it.value.reference.is_empty() && has_consent(&it.value)) else {
+        return Ok(());
+    };
+    let status = Status {
+        reference: reference.to_owned(),
+        ..stored.value.clone()
+    };
+    records
+        .write_control(tenant, vec![records.replace(&stored, &status)?])
+        .await
 }
 
 /// The name of the job for a key.

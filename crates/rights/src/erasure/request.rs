@@ -4,6 +4,7 @@
 use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::call::requester::RequesterIdentity;
+use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::{Reach, Waiting};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{ErasureRow, Rejection, Reply, RequestErasure};
@@ -17,7 +18,7 @@ use super::ErasureService;
 pub use crate::cascade::Coverage;
 use crate::cascade::CurrentShards;
 use crate::clearance::{Cause, Obstacle, outage};
-use crate::stored::deferral_of;
+use crate::stored::{deferral_of, keep_reference};
 use crate::subjects::erasing::{Order, Started};
 
 use eunoe_chat::gate::permit::Refusal;
@@ -145,7 +146,6 @@ impl ErasureService {
         resolved: &mut Option<ErasureId>,
     ) -> ApiResult<ErasureResponse> {
         let started = Instant::now();
-        self.context.quota.take(tenant_id, 1)?;
         let tenant = match request.target {
             // It ends the copy that a move leaves in its source, or one that is incomplete in its target.
             ErasureTarget::Tenant => self.context.tenant_despite_move(tenant_id).await?,
@@ -170,6 +170,10 @@ impl ErasureService {
             false => Vec::new(),
         };
         Box::pin(self.note_request(tenant_id, caller, &request.target, target)).await?;
+        if let (ErasureTarget::Subject(reference), 1..) = (&request.target, request.hold_s) {
+            retry_conflicts(|| keep_reference(&self.context, order.request.tenant, target, reference))
+                .await?;
+        }
         let mut deferral = None;
         let (view, created, coverage) = match Box::pin(self.start_or_join(&order, &request.person)).await? {
             Ok((Reply::Erasure { id, created }, coverage)) => {

@@ -183,6 +183,20 @@ fn a_consent_under_a_reused_name_replaces_the_earlier_withdrawal() {
 }
 
 #[test]
+fn a_consent_from_before_the_erasure_covers_a_chat_under_the_reused_name() {
+    run(async |cluster| {
+        let shop = Tenant::with_policy(cluster, "consented").await;
+        shop.consent("anna").await;
+        let cancel = fence(&shop, "subject erase anna").await;
+        shop.chat("anna").await;
+        shop.run(&cancel).await;
+        shop.append("anna", "marketing", "offer").await;
+        shop.assert_texts("--ref anna --purpose marketing", &["help", "offer"])
+            .await;
+    });
+}
+
+#[test]
 fn a_completion_binds_both_keys_of_a_reused_name() {
     run(async |cluster| {
         for (name, is_completed_first) in [("completed-first", true), ("completed-later", false)] {
