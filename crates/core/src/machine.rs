@@ -3,6 +3,7 @@
 use eunoe_types::{ConversationId, Fault, Kid, LogPosition, Seq};
 
 use crate::Txn;
+use crate::data::Listed;
 
 /// The result of applying one command.
 #[derive(Debug, Default)]
@@ -24,6 +25,8 @@ pub enum Effect {
     /// The conversation has one new message, which is no private note, and nothing else of it has changed. A
     /// consumer that has seen all earlier changes need not read the state.
     MessageAppended(ConversationId, AppendedRow),
+    /// The activity index lists these changes. It follows their command's other effects on conversations.
+    Listed(Listed),
     /// An attribute of the person with this key was written or deleted. A deletion names no tenant's key.
     AttributeChanged(Kid, Option<Kid>),
     /// The control group's rules, fences, epoch or members changed. Not emitted for key creation.

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use eunoe_chat::messaging::AppliedChanges;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::groups::QueryError;
 use eunoe_core::control::{self, KeyState};
@@ -46,7 +47,7 @@ pub(crate) enum Journalled {
 pub(crate) struct Feed {
     pub(crate) tenant: Kid,
     pub(crate) position: Position,
-    /// For each remote group, a change of any tenant up to which all of this one are read.
+    /// For each group, a change of any tenant up to which all of this one are read.
     drained: Vec<u64>,
     /// About how many conversations one read of the data groups finds.
     batch: usize,
@@ -73,15 +74,16 @@ impl Feed {
     }
 
     /// Advances through the data groups' changes, and returns whether it has reached their end. With `is_thorough`, it
-    /// asks every group.
+    /// asks every group. Otherwise it asks none whose changes are all among the `applied` ones.
     pub(crate) async fn read_data(
         &mut self,
         desk: &DeskService,
         is_thorough: bool,
+        applied: &AppliedChanges,
         found: &mut Found,
     ) -> ApiResult<bool> {
         loop {
-            match self.try_read_data(desk, is_thorough, found).await {
+            match self.try_read_data(desk, is_thorough, applied, found).await {
                 Err(error) if error.is_split() => {}
                 result => return Ok(result?),
             }
@@ -92,6 +94,7 @@ impl Feed {
         &mut self,
         desk: &DeskService,
         is_thorough: bool,
+        applied: &AppliedChanges,
         found: &mut Found,
     ) -> Result<bool, QueryError> {
         let groups = index::by_id(&desk.context.groups, &mut self.position.changes);
@@ -104,7 +107,20 @@ impl Feed {
             .zip(&mut self.position.changes)
             .zip(&mut self.drained)
         {
-            let last = desk.polls.last_change(group, INTERVAL).await?;
+            let covered = applied.covered.get(&group.id()).filter(|_| !group.is_remote());
+            if let Some(covered) = covered.filter(|it| it.start <= (*drained).max(*after)) {
+                let before = *after;
+                let own = applied.changes.values().filter(|it| it.group == group.id());
+                for change in own.map(|it| it.listed).filter(|it| it.number > before) {
+                    *after = change.number.max(*after);
+                    found.insert(change.id, Source::Data(change.number));
+                }
+                *drained = covered.end.max(*drained);
+            }
+            let last = match covered {
+                Some(covered) => Some(covered.end),
+                None => desk.polls.last_change(group, INTERVAL).await?,
+            };
             if last.is_some_and(|last| last <= *drained) && !is_thorough {
                 continue;
             }

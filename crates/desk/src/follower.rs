@@ -1,83 +1,94 @@
-//! Reads a tenant's rounds once for all inbox watches of this node that have caught up (ADR 0066).
+//! Finds a tenant's changes once for all inbox watches of this node that have caught up (ADR 0066).
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_types::Kid;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use super::DeskService;
 use super::position::{JournalPlace, Position};
-use super::rounds::{NewestMessages, Round, Rounds};
+use super::round::{Round, SharedNewest};
+use super::rounds::Rounds;
 
 /// The pause between two rounds. The watches handle a round together, and appends wait meanwhile.
 const PAUSE: Duration = Duration::from_millis(50);
-/// How long a round and its decrypted messages are kept. A slower watch reads for itself.
+/// How long a round's messages are kept. A slower watch reads each conversation's newest one.
 const KEPT: Duration = Duration::from_millis(500);
 
-struct Recent {
+/// The rounds that one watch has not taken, merged into one.
+type Untaken = Mutex<Option<Arc<Round>>>;
+
+struct Published {
+    /// The end of the last round.
     position: Position,
-    /// They are consecutive, and end at that position.
-    rounds: VecDeque<(Instant, Arc<Round>)>,
+    watches: Mutex<Vec<Weak<Untaken>>>,
 }
 
 /// The follower of each tenant that has one.
 #[derive(Default)]
-pub(crate) struct Followers(Mutex<BTreeMap<Kid, Weak<watch::Receiver<Recent>>>>);
+pub(crate) struct Followers(Mutex<BTreeMap<Kid, Weak<watch::Receiver<Published>>>>);
 
 /// One watch's access to a follower, which runs for as long as any watch has this.
 pub(crate) struct Following {
-    recent: watch::Receiver<Recent>,
-    _follower: Arc<watch::Receiver<Recent>>,
+    published: watch::Receiver<Published>,
+    untaken: Arc<Untaken>,
+    _follower: Arc<watch::Receiver<Published>>,
 }
 
 /// What a follower has for a position.
 pub(crate) enum Next {
     Round(Arc<Round>),
     Nothing,
-    /// The watch must read for itself, because it is behind or the follower has failed.
+    /// The watch must read for itself, because it has not reached the follower's rounds or the follower has failed.
     Unknown,
 }
 
-impl Followers {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Kid, Weak<watch::Receiver<Recent>>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
+impl Followers {
     /// Joins a tenant's follower, or starts it at a position that has no changes after it.
     pub(crate) fn join(&self, desk: &Arc<DeskService>, tenant: Kid, position: &Position) -> Following {
-        let mut followers = self.lock();
+        let mut followers = lock(&self.0);
         let running = followers.get(&tenant).and_then(Weak::upgrade);
         let follower = running.filter(|it| it.has_changed().is_ok()).unwrap_or_else(|| {
-            let (publish, recent) = watch::channel(Recent {
+            let (publish, published) = watch::channel(Published {
                 position: position.clone(),
-                rounds: VecDeque::new(),
+                watches: Mutex::default(),
             });
             let rounds = Rounds::of_entries(tenant, position.clone());
             tokio::spawn(run(Arc::clone(desk), rounds, publish));
-            let follower = Arc::new(recent);
+            let follower = Arc::new(published);
             followers.retain(|_, it| it.strong_count() > 0);
             followers.insert(tenant, Arc::downgrade(&follower));
             follower
         });
+        let untaken = Arc::default();
+        let published = follower.borrow();
+        let mut watches = lock(&published.watches);
+        watches.retain(|it| it.strong_count() > 0);
+        watches.push(Arc::downgrade(&untaken));
         Following {
-            recent: watch::Receiver::clone(&follower),
-            _follower: follower,
+            published: watch::Receiver::clone(&follower),
+            untaken,
+            _follower: Arc::clone(&follower),
         }
     }
 }
 
 impl Following {
     pub(crate) fn has_failed(&self) -> bool {
-        self.recent.has_changed().is_err()
+        self.published.has_changed().is_err()
     }
 
     /// How far the follower has read the control group's journal.
     pub(crate) fn journal_place(&self) -> Option<JournalPlace> {
-        self.recent.borrow().position.journal
+        self.published.borrow().position.journal
     }
 
     /// Returns the round that continues a position, and may repeat some of what precedes it.
@@ -85,28 +96,23 @@ impl Following {
         if self.has_failed() {
             return Next::Unknown;
         }
-        let recent = self.recent.borrow_and_update();
-        if position.covers(&recent.position) {
-            return Next::Nothing;
-        }
-        match recent
-            .rounds
-            .iter()
-            .find(|(_, round)| !position.covers(&round.to))
-        {
-            Some((_, round)) if position.covers(&round.from) => Next::Round(Arc::clone(round)),
-            Some(_) | None => Next::Unknown,
+        let published = self.published.borrow_and_update();
+        let untaken = lock(&self.untaken).take();
+        match untaken.filter(|round| position.covers(&round.from)) {
+            _ if position.covers(&published.position) => Next::Nothing,
+            Some(round) => Next::Round(round),
+            None => Next::Unknown,
         }
     }
 
     /// Waits for another round, or for the follower's failure.
     pub(crate) async fn changed(&mut self) {
-        let _or_failed = self.recent.changed().await;
+        let _or_failed = self.published.changed().await;
     }
 }
 
 /// After a failure each watch reads for itself, and reports the error if it gets one too.
-async fn run(desk: Arc<DeskService>, rounds: Rounds, publish: watch::Sender<Recent>) {
+async fn run(desk: Arc<DeskService>, rounds: Rounds, publish: watch::Sender<Published>) {
     tokio::select! {
         biased;
         () = desk.context.stopping.cancelled() => {}
@@ -115,22 +121,17 @@ async fn run(desk: Arc<DeskService>, rounds: Rounds, publish: watch::Sender<Rece
     }
 }
 
-async fn follow(desk: &DeskService, mut rounds: Rounds, publish: &watch::Sender<Recent>) -> ApiResult<()> {
+async fn follow(desk: &DeskService, mut rounds: Rounds, publish: &watch::Sender<Published>) -> ApiResult<()> {
+    let listener = desk.chat.hub.listen_to_tenant(rounds.feed.tenant);
     loop {
-        let mut round = rounds.next(desk, false).await?;
+        let applied = listener.take();
+        let mut round = rounds.next(desk, false, &applied).await?;
         let is_at_end = round.is_at_end;
-        if !round.is_empty() {
-            tokio::spawn(keep(round.share_messages()));
+        let messages = round.share_messages(applied, KEPT);
+        if round.to != round.from {
+            tokio::spawn(keep(messages));
+            publish.send_modify(|published| published.add(Arc::new(round)));
         }
-        publish.send_if_modified(|recent| {
-            recent.rounds.retain(|(read, _)| read.elapsed() < KEPT);
-            let has_moved = round.to != round.from;
-            if has_moved {
-                recent.position.clone_from(&round.to);
-                recent.rounds.push_back((Instant::now(), Arc::new(round)));
-            }
-            has_moved
-        });
         match is_at_end {
             true => sleep(PAUSE).await,
             false => tokio::task::yield_now().await,
@@ -138,8 +139,20 @@ async fn follow(desk: &DeskService, mut rounds: Rounds, publish: &watch::Sender<
     }
 }
 
+impl Published {
+    fn add(&mut self, round: Arc<Round>) {
+        self.position.clone_from(&round.to);
+        for untaken in lock(&self.watches).iter().filter_map(Weak::upgrade) {
+            match &mut *lock(&untaken) {
+                Some(earlier) => Arc::make_mut(earlier).extend(&round),
+                none => *none = Some(Arc::clone(&round)),
+            }
+        }
+    }
+}
+
 /// A task of its own drops the plaintext in time, also while the follower waits for another node.
-async fn keep(messages: Arc<NewestMessages>) {
+async fn keep(messages: Vec<Arc<SharedNewest>>) {
     sleep(KEPT).await;
     drop(messages);
 }

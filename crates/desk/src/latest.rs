@@ -7,12 +7,14 @@ use eunoe_chat::cipher::shared::SharedDecryption;
 use eunoe_chat::gate::permitted_read::PermittedRead;
 use eunoe_chat::ledger::buffer::Visit;
 use eunoe_chat::ledger::capture::Reading;
-use eunoe_chat::messaging::page_size;
+use eunoe_chat::messaging::{LiveMessage, page_size};
 use eunoe_chat::storage::content::PartContent;
 use eunoe_chat::storage::encrypted::EncryptedPage;
 use eunoe_chat::storage::naming::marker_name;
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::data::{MessageAt, MessageRef, OlderMessages, Page, ParticipantKind, RouteAndLast, Viewer};
+use eunoe_core::data::{
+    MessageAt, MessageRef, OlderMessages, Page, ParticipantKind, Route, RouteAndLast, Viewer,
+};
 use eunoe_proto::record::ReadMarker;
 use eunoe_types::{ConversationId, Seq, TimeMs, content_type};
 
@@ -125,6 +127,8 @@ pub(crate) struct Newest {
     pub(crate) revised: u64,
     pub(crate) seq: Seq,
     page: Page,
+    /// The message from apply, whose decryption the subscribers of feeds share too.
+    applied: Option<Arc<LiveMessage>>,
     decryption: SharedDecryption,
 }
 
@@ -227,11 +231,18 @@ impl DeskService {
         })
     }
 
-    /// Reads a conversation's newest message without a scan. `None` if it has none, or no route. A note is not marked as
-    /// one, because it changes the route.
-    pub(crate) async fn newest(&self, id: ConversationId) -> ApiResult<Option<Newest>> {
+    /// Returns a conversation's newest message: the `applied` one, or else read without a scan. `None` if it has none, or no
+    /// route. A note is not marked as one, because it changes the route.
+    pub(crate) async fn newest(
+        &self,
+        id: ConversationId,
+        applied: Option<(Route, Arc<LiveMessage>)>,
+    ) -> ApiResult<Option<Newest>> {
         let group = self.context.groups.of(&id);
-        let last = group.ask(RouteAndLast(id)).await?;
+        let last = match &applied {
+            Some((route, message)) => Some((*route, message.seq, message.row.clone())),
+            None => group.ask(RouteAndLast(id)).await?,
+        };
         let Some(((route, seq, row), cached)) = last.zip(self.conversations.cached(&id).await?) else {
             return Ok(None);
         };
@@ -250,6 +261,7 @@ impl DeskService {
             revised: route.revised,
             seq,
             page,
+            applied: applied.map(|(_, message)| message),
             decryption: SharedDecryption::default(),
         }))
     }
@@ -264,7 +276,11 @@ impl DeskService {
     ) -> ApiResult<Option<InboxUpdate>> {
         let id = access.read.conversation().id;
         let page = self.gate.permit_page(&access.read, newest.page.clone())?;
-        let messages = newest.decryption.decrypt(&self.cipher, &id, &page)?;
+        let decryption = newest
+            .applied
+            .as_ref()
+            .map_or(&newest.decryption, |it| &it.decryption);
+        let messages = decryption.decrypt(&self.cipher, &id, &page)?;
         let Some((message, (_, row))) = messages.iter().zip(&page.messages).next() else {
             return Ok(None);
         };

@@ -12,6 +12,7 @@ pub mod latest;
 mod polls;
 mod position;
 pub mod report;
+mod round;
 mod rounds;
 mod scans;
 pub mod search;

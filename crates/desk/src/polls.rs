@@ -17,15 +17,17 @@ type Poll = tokio::sync::Mutex<Option<(Instant, u64)>>;
 pub(crate) struct Polls(Mutex<BTreeMap<GroupId, Arc<Poll>>>);
 
 impl Polls {
-    /// Returns the number of a group's last change as of at most `age_max` ago. `None` if the poll is slow, and for a
-    /// local group, where a query costs no more than this.
+    /// Returns the number of a group's last change, for a remote group as of at most `age_max` ago. `None` if the poll
+    /// is slow.
     pub(crate) async fn last_change(
         &self,
         group: DataGroup<'_>,
         age_max: Duration,
     ) -> Result<Option<u64>, QueryError> {
+        let ask =
+            async || Ok::<_, QueryError>(group.ask(IndexStatus).await?.map_or(0, |index| index.changes));
         if !group.is_remote() {
-            return Ok(None);
+            return ask().await.map(Some);
         }
         let poll = Arc::clone(
             self.0
@@ -39,7 +41,7 @@ impl Polls {
             return Ok(None);
         };
         if last.is_none_or(|(at, _)| at.elapsed() >= age_max) {
-            let changes = group.ask(IndexStatus).await?.map_or(0, |index| index.changes);
+            let changes = ask().await?;
             *last = Some((Instant::now(), changes));
         }
         Ok(last.map(|(_, changes)| changes))

@@ -9,12 +9,11 @@ use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{ParticipantKind, Viewer};
 use eunoe_proto::desk::Head;
 use eunoe_types::{ConversationId, Kid, Seq};
-use tokio::sync::OnceCell;
 
 use super::DeskService;
 use super::entry::{Inbox, InboxEntry, Shown};
 use super::latest::{Access, InboxUpdate, Latest, Newest, Unread};
-use super::rounds::Change;
+use super::round::Change;
 
 /// Maximum conversations that a stream remembers as dropped.
 const DROPPED_MAX: usize = 4_096;
@@ -143,21 +142,24 @@ impl Reporter {
         Ok(())
     }
 
-    /// Adds a change to a response. `newest` may be shared with other streams.
+    /// Adds a change to a response.
     pub(crate) async fn report(
         &mut self,
         desk: &DeskService,
         inbox: &Inbox,
+        id: ConversationId,
         change: &Change,
-        newest: &OnceCell<Option<Newest>>,
         changes: &mut InboxChanges,
     ) -> ApiResult<()> {
-        let id = change.id;
+        let shared = change.newest.upgrade().unwrap_or_default();
         let sent = self.sent.remove(&id).filter(|_| change.number.is_some());
         let mut one_more = None;
         if let Some(sent) =
             sent.filter(|sent| change.route.is_some_and(|route| route.revised == sent.revised))
-            && let Some(newest) = newest.get_or_try_init(|| desk.newest(id)).await?
+            && let Some(newest) = shared
+                .prepared
+                .get_or_try_init(|| desk.newest(id, shared.applied.clone()))
+                .await?
             && newest.revised == sent.revised
         {
             // The entry was read after this change.

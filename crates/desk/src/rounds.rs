@@ -1,19 +1,19 @@
 //! Finds, round by round, the conversations of a tenant that an inbox must look at again.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Weak};
+use std::sync::Weak;
 
+use eunoe_chat::messaging::AppliedChanges;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control;
 use eunoe_core::data::{ConversationIdsOf, Route, RouteOf};
 use eunoe_crypto::KeyKind;
 use eunoe_types::{ConversationId, Fault, Kid};
-use tokio::sync::OnceCell;
 
 use super::DeskService;
 use super::feed::{Feed, Found, Journalled, Source};
-use super::latest::Newest;
 use super::position::Position;
+use super::round::{Change, Round};
 
 /// About how many changes of the data groups a round of an inbox has at most.
 const ROUND_CHANGES: usize = 2_048;
@@ -21,48 +21,12 @@ const ROUND_CHANGES: usize = 2_048;
 /// in each.
 const AFFECTED_MAX: usize = 256;
 
-/// A conversation that may have changed.
-pub(crate) struct Change {
-    pub(crate) id: ConversationId,
-    /// The number of the change in its data group. `None` if its keys or its people's statuses have changed.
-    pub(crate) number: Option<u64>,
-    /// Read after the change.
-    pub(crate) route: Option<Route>,
-}
-
-/// The newest message of each change's conversation, once a watch has read it.
-pub(crate) type NewestMessages = Vec<OnceCell<Option<Newest>>>;
-
-/// The changes between two positions.
-pub(crate) struct Round {
-    pub(crate) from: Position,
-    pub(crate) to: Position,
-    pub(crate) changes: Vec<Change>,
-    /// Whether other conversations may have changed too.
-    pub(crate) reload: bool,
-    /// Whether no further change was waiting.
-    pub(crate) is_at_end: bool,
-    /// Weak, so that a watch whose caller has stopped reading keeps no plaintext.
-    pub(crate) newest: Weak<NewestMessages>,
-}
-
-impl Round {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.changes.is_empty() && !self.reload
-    }
-
-    /// Lets its watches share the newest messages for as long as the result lives.
-    pub(crate) fn share_messages(&mut self) -> Arc<NewestMessages> {
-        let messages = Arc::new(Vec::from_iter(self.changes.iter().map(|_| OnceCell::new())));
-        self.newest = Arc::downgrade(&messages);
-        messages
-    }
-}
-
 /// Reads the rounds of one tenant.
 pub(crate) struct Rounds {
     pub(crate) feed: Feed,
     wanted: Journalled,
+    /// The control group's last entry, once everything up to it is read.
+    control_read: Option<u64>,
 }
 
 impl Rounds {
@@ -71,6 +35,7 @@ impl Rounds {
         Self {
             feed: Feed::new(tenant, position).with_batch(ROUND_CHANGES),
             wanted: Journalled::Reinstated,
+            control_read: None,
         }
     }
 
@@ -78,42 +43,71 @@ impl Rounds {
         Self {
             feed: Feed::new(tenant, position),
             wanted: Journalled::All,
+            control_read: None,
         }
     }
 
     /// Reads the next round. With `is_thorough`, it asks every group.
-    pub(crate) async fn next(&mut self, desk: &DeskService, is_thorough: bool) -> ApiResult<Round> {
+    pub(crate) async fn next(
+        &mut self,
+        desk: &DeskService,
+        is_thorough: bool,
+        applied: &AppliedChanges,
+    ) -> ApiResult<Round> {
         let from = self.feed.position.clone();
         let mut found = Found::new();
         let mut reload = false;
-        let mut is_at_end = self.feed.read_data(desk, is_thorough, &mut found).await?;
-        let affected = self.affected(desk, &mut reload).await?;
-        is_at_end &= match self.wanted {
-            Journalled::All => self.read_journal_and_settings(desk, &from, &mut found).await?,
-            Journalled::Reinstated => self.feed.read_journal(desk, self.wanted, &mut found).await?,
-        };
+        let mut is_at_end = self
+            .feed
+            .read_data(desk, is_thorough, applied, &mut found)
+            .await?;
+        let mut affected = Vec::new();
+        let control_index = desk.context.groups.control().applied().map(|at| at.index);
+        if is_thorough || self.control_read != control_index {
+            affected = self.affected(desk, &mut reload).await?;
+            let is_read = match self.wanted {
+                Journalled::All => self.read_journal_and_settings(desk, &from, &mut found).await?,
+                Journalled::Reinstated => self.feed.read_journal(desk, self.wanted, &mut found).await?,
+            };
+            self.control_read = control_index.filter(|_| is_read);
+            is_at_end &= is_read;
+        }
         let numbers = found.into_iter().map(|(id, source)| match source {
             Source::Data(number) => (id, Some(number)),
             Source::Journal(_) => (id, None),
         });
         let mut numbers = BTreeMap::from_iter(numbers);
         numbers.extend(affected.into_iter().map(|id| (id, None)));
+        let applied_route = |id: &ConversationId, number: Option<u64>| {
+            let change = applied
+                .changes
+                .get(id)
+                .filter(|it| number == Some(it.listed.number));
+            change.and_then(|it| it.listed.route)
+        };
+        let unrouted = numbers
+            .iter()
+            .filter(|(id, number)| applied_route(id, **number).is_none());
+        let unrouted = Vec::from_iter(unrouted.map(|(id, _)| *id));
         let mut routes = BTreeMap::new();
-        if self.wanted == Journalled::Reinstated && !numbers.is_empty() {
-            routes = self::routes(desk, &Vec::from_iter(numbers.keys().copied())).await?;
+        if self.wanted == Journalled::Reinstated && !unrouted.is_empty() {
+            routes = self::routes(desk, &unrouted).await?;
         }
-        let changes = numbers.into_iter().map(|(id, number)| Change {
-            id,
-            number,
-            route: routes.get(&id).copied(),
+        let changes = numbers.into_iter().map(|(id, number)| {
+            let change = Change {
+                number,
+                route: applied_route(&id, number).or_else(|| routes.get(&id).copied()),
+                newest: Weak::new(),
+            };
+            (id, change)
         });
         Ok(Round {
             from,
             to: self.feed.position.clone(),
             changes: changes.collect(),
             reload,
+            has_overflowed: false,
             is_at_end,
-            newest: Weak::new(),
         })
     }
 

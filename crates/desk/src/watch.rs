@@ -1,16 +1,18 @@
 //! Streams the changes of an inbox. Each response is built when the caller polls for it, so no decrypted entry
 //! waits in a buffer while an erasure overtakes it.
 
+use std::ops::Bound;
 use std::sync::Arc;
 
 use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::{Caller, Reader};
+use eunoe_chat::messaging::AppliedChanges;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{HeadOf, HeadRow};
 use eunoe_proto::desk::{Head, InboxFilter, WatchInboxRequest};
 use eunoe_types::{ConversationId, ErrorCode, Incarnation, Kid, TenantId};
 use futures::stream::{self, BoxStream, StreamExt as _};
-use tokio::sync::OnceCell;
+
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::DeskService;
@@ -19,7 +21,8 @@ use super::feed::{BATCH, HEARTBEAT, INTERVAL};
 use super::follower::{Followers, Following, Next};
 use super::position::Position;
 use super::report::{InboxChanges, Reporter};
-use super::rounds::{Change, Round, Rounds};
+use super::round::{Change, Round};
+use super::rounds::Rounds;
 use super::turns::Turns;
 
 /// The most conversations that one response looks at. Fewer if it has [`BATCH`] whole entries.
@@ -52,8 +55,8 @@ struct Watch {
 /// A round that is being reported. It may take several responses.
 struct Progress {
     round: Arc<Round>,
-    /// The index of its next change.
-    next: usize,
+    /// The last of its conversations that was handled.
+    after: Option<ConversationId>,
     /// Whether it ends with a response even without changes.
     is_heartbeat: bool,
 }
@@ -163,7 +166,7 @@ impl Watch {
                 None => self.next_round().await?,
             };
             let mut changes = self.report(&mut progress).await?;
-            let is_finished = progress.next == progress.round.changes.len();
+            let is_finished = progress.after.as_ref() == progress.round.changes.keys().next_back();
             let is_due = is_finished && progress.is_heartbeat;
             match is_finished {
                 true => self.reported.clone_from(&self.own.feed.position),
@@ -203,7 +206,7 @@ impl Watch {
             if !round.is_empty() || is_heartbeat {
                 return Ok(Progress {
                     round,
-                    next: 0,
+                    after: None,
                     is_heartbeat,
                 });
             }
@@ -218,7 +221,10 @@ impl Watch {
         }
         self.following.take_if(|it| it.has_failed());
         let followed = self.following.as_ref().and_then(Following::journal_place);
-        let round = self.own.next(&self.desk, is_heartbeat).await?;
+        let round = self
+            .own
+            .next(&self.desk, is_heartbeat, &AppliedChanges::default())
+            .await?;
         if round.is_at_end && self.reporter.is_some() {
             let feed = &mut self.own.feed;
             // The journal has no entry in between, although the places may differ.
@@ -239,37 +245,38 @@ impl Watch {
         desk.desk_tenant(&inbox.tenant_id, &inbox.filter.purpose).await?;
         let mut changes = InboxChanges::default();
         let Some(reporter) = &mut self.reporter else {
-            for change in &round.changes {
-                report_head(desk, inbox, change.id, &mut changes).await?;
+            for id in round.changes.keys() {
+                report_head(desk, inbox, *id, &mut changes).await?;
                 self.turns.note_examined();
+                progress.after = Some(*id);
             }
-            progress.next = round.changes.len();
             return Ok(changes);
         };
-        changes.reload = round.reload && progress.next == 0;
+        changes.reload = round.reload && progress.after.is_none();
         if changes.reload {
             reporter.forget_all();
         }
         let tenant = self.own.feed.tenant;
         let erasures = remote_erasures(desk, tenant)?;
         let staff = reporter.required_staff(desk, inbox).await?;
-        let shared = round.newest.upgrade();
+        let mut rest = round.changes.range((
+            progress.after.map_or(Bound::Unbounded, Bound::Excluded),
+            Bound::Unbounded,
+        ));
         let mut examined = 0;
-        while let Some(change) = round.changes.get(progress.next)
+        while let Some((&id, change)) = rest.next()
             && examined < EXAMINED_MAX
             && changes.entries.len() < BATCH
         {
-            if may_concern(change, staff.as_deref()) && !was_reported(desk, &self.reported, change) {
+            if may_concern(change, staff.as_deref()) && !was_reported(desk, &self.reported, id, change) {
                 if examined == 0 {
                     reporter.check_reader(desk, inbox).await?;
                 }
-                let own = OnceCell::new();
-                let newest = shared.as_ref().map_or(&own, |all| &all[progress.next]);
-                reporter.report(desk, inbox, change, newest, &mut changes).await?;
+                reporter.report(desk, inbox, id, change, &mut changes).await?;
                 self.turns.note_examined();
                 examined += 1;
             }
-            progress.next += 1;
+            progress.after = Some(id);
         }
         if remote_erasures(desk, tenant)? != erasures {
             changes.reload |= !std::mem::take(&mut changes.entries).is_empty();
@@ -297,8 +304,8 @@ fn may_concern(change: &Change, required_staff: Option<&[Kid]>) -> bool {
 }
 
 /// A follower's round may start before a watch's position.
-fn was_reported(desk: &DeskService, position: &Position, change: &Change) -> bool {
-    let group = desk.context.groups.shards().group_of(change.id.shard());
+fn was_reported(desk: &DeskService, position: &Position, id: ConversationId, change: &Change) -> bool {
+    let group = desk.context.groups.shards().group_of(id.shard());
     let last = position.changes.get(group.0 as usize - 1);
     change
         .number

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use eunoe_boxed::boxed;
 use eunoe_chat::call::caller::{Caller, Reader};
 use eunoe_chat::call::cluster_tag::ClusterTag;
+use eunoe_chat::messaging::AppliedChanges;
 use eunoe_chat::wire::timestamp;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::env;
@@ -305,10 +306,14 @@ impl Watch {
     async fn find(&mut self, is_thorough: bool) -> ApiResult<Found> {
         let mut found = Found::new();
         if let Some(relisting) = &mut self.relisting {
-            relisting.read_data(&self.desk, true, &mut found).await?;
+            relisting
+                .read_data(&self.desk, true, &AppliedChanges::default(), &mut found)
+                .await?;
             self.relisting.take_if(|_| found.is_empty());
         }
-        self.feed.read_data(&self.desk, is_thorough, &mut found).await?;
+        self.feed
+            .read_data(&self.desk, is_thorough, &AppliedChanges::default(), &mut found)
+            .await?;
         self.feed
             .read_journal(&self.desk, Journalled::All, &mut found)
             .await?;

@@ -129,13 +129,18 @@ impl StateObserver for Observer {
             }
         }
         if !group.is_control() {
-            shared.traffic.count(effects.len());
+            shared.traffic.count(
+                effects
+                    .iter()
+                    .filter(|it| !matches!(it, Effect::Listed(_)))
+                    .count(),
+            );
             // No subscription and no stream exists before the groups run.
             let Ok(groups) = shared.groups() else { return };
             groups.changes.applied(group, effects);
             groups
                 .with_id(group)
-                .if_local(|replica| self.hub.applied(effects, replica.last_logged()));
+                .if_local(|replica| self.hub.applied(group, effects, replica.last_logged()));
         }
     }
 

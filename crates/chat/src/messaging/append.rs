@@ -112,16 +112,16 @@ impl ChatService {
     pub async fn append(&self, tenant: &TenantId, mut message: MessageInput) -> ApiResult<Ack> {
         self.context.quota.take(tenant, 1)?;
         let tenant = self.context.known_tenant(tenant).await?;
+        self.context
+            .groups
+            .admit(&message.conversation, tenant.key().kid())?;
         let encrypted = match self.encrypt_message(&tenant, &mut message, Form::Stored).await {
             Ok(encrypted) => encrypted,
             Err(error) => return self.ack_if_already_stored(&message, error).await,
         };
         // Release the tenant first: waiting for a majority may take a long time.
         drop(tenant);
-        let submitted = self
-            .context
-            .groups
-            .try_submit(&encrypted.cached.id, encrypted.operation(None))?;
+        let submitted = self.submit(&encrypted, None).await?;
         self.acknowledge(&message, &encrypted, submitted)
             .await?
             .map_err(|rejection| rejection_error(&rejection))
@@ -312,7 +312,7 @@ impl ChatService {
         encrypted: &EncryptedMessage,
         after: Option<Predecessor>,
     ) -> ApiResult<Submitted> {
-        self.submit_operation(&encrypted.cached.id, encrypted.operation(after))
+        self.submit_admitted(&encrypted.cached, encrypted.operation(after))
             .await
     }
 

@@ -2,7 +2,7 @@
 
 use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_cluster::groups::COMMAND_BYTES;
+use eunoe_cluster::groups::{COMMAND_BYTES, SubmitError};
 use eunoe_core::data::{self, Batch, Operation, Rejection, Reply};
 use eunoe_types::{ConversationId, Seq, TenantId, limits};
 
@@ -70,6 +70,7 @@ impl ChatService {
             .quota
             .take(tenant, messages.len().try_into().unwrap_or(u32::MAX))?;
         let tenant = self.context.known_tenant(tenant).await?;
+        self.context.groups.admit(&conversation, tenant.key().kid())?;
         let mut encrypted = Vec::with_capacity(messages.len());
         for at in 0..messages.len() {
             match self
@@ -82,8 +83,10 @@ impl ChatService {
         }
         // Release the tenant first: waiting for a majority may take a long time.
         drop(tenant);
-        let execution = self.execute(&conversation, encode(conversation, expected_head, &encrypted)?);
-        let reply = self.context.keys.with_fence_barrier(execution).await?;
+        let operation = encode(conversation, expected_head, &encrypted)?;
+        let submitted = self.submit_admitted(&encrypted[0].cached, operation).await?;
+        let reply = self.context.keys.with_fence_barrier(submitted).await;
+        let reply = reply.unwrap_or(Err(SubmitError::Unknown))?;
         if reply == Reply::Rejected(Rejection::UnknownNumber) {
             self.conversations.evict(&conversation);
         }

@@ -51,6 +51,8 @@ pub use service::ChatService;
 pub use tail::copy::{Change, Changes, Since};
 pub use tail::feed::{FeedEvent, FeedHandle};
 pub use tail::hub::Hub;
+pub use tail::listed::{AppliedChange, AppliedChanges, TenantListener};
+pub use tail::live::LiveMessage;
 pub use tail::notice::{Notice, ReadNotice, TypingNotice, WantedNotices};
 pub use tail::subscription::{TailEvent, TailRequest, TailStart};
 pub(crate) use tail::{presence, screen};

@@ -35,7 +35,8 @@ pub struct ChatService {
     pub(crate) transfers: Arc<CallLimiter>,
     pub(crate) subscriptions: Arc<CallLimiter>,
     pub(crate) retention: Arc<RetentionService>,
-    pub(crate) hub: Arc<Hub>,
+    /// The listeners to what this node applies.
+    pub hub: Arc<Hub>,
     /// What people with tokens may still write.
     pub(crate) allowances: Allowances,
     pub(crate) draft_rates: DraftRates,
@@ -59,6 +60,19 @@ impl ChatService {
             .context
             .groups
             .submit(conversation, operation, deadline)
+            .await?)
+    }
+
+    /// Like [`Self::submit_operation`], for messages that were [admitted](eunoe_cluster::groups::Groups::admit).
+    pub(super) async fn submit_admitted(
+        &self,
+        to: &CachedConversation,
+        operation: Vec<u8>,
+    ) -> ApiResult<Submitted> {
+        let deadline = Instant::now() + CAPACITY_TIMEOUT;
+        let groups = &self.context.groups;
+        Ok(groups
+            .submit_admitted(&to.id, to.tenant(), operation, deadline)
             .await?)
     }
 

@@ -358,7 +358,7 @@ impl Groups {
         self.of(conversation)
             .client()
             .batcher
-            .submit(None, operation, deadline)
+            .submit(None, operation, None, deadline)
             .await
     }
 
@@ -374,7 +374,7 @@ impl Groups {
         self.of(conversation)
             .client()
             .batcher
-            .submit(Some(first), second, deadline)
+            .submit(Some(first), second, None, deadline)
             .await
     }
 
@@ -388,17 +388,26 @@ impl Groups {
         self.of(conversation)
             .client()
             .bulk
-            .submit(None, operation, deadline)
+            .submit(None, operation, None, deadline)
             .await
     }
 
-    /// Submits an operation if the queue has capacity now.
-    pub fn try_submit(
+    /// Fails if a conversation's group is too far behind for another message of this tenant.
+    pub fn admit(&self, conversation: &ConversationId, tenant: Kid) -> Result<(), SubmitError> {
+        let is_admitted = self.of(conversation).client().batcher.backlog.admits(tenant);
+        is_admitted.then_some(()).ok_or(SubmitError::Overloaded)
+    }
+
+    /// Like [`Self::submit`], for messages that were [admitted](Self::admit).
+    pub async fn submit_admitted(
         &self,
         conversation: &ConversationId,
+        tenant: Kid,
         operation: Vec<u8>,
+        deadline: Instant,
     ) -> Result<Submitted, SubmitError> {
-        self.of(conversation).client().batcher.try_submit(operation)
+        let batcher = &self.of(conversation).client().batcher;
+        batcher.submit(None, operation, Some(tenant), deadline).await
     }
 
     /// Proposes a command to the control group's leader. It may be retried, so the command must be

@@ -130,7 +130,8 @@ impl ChangeStreams {
         self.update(group, |Sets { followed, changed }| {
             let ids = effects.iter().filter_map(|effect| match effect {
                 Effect::ConversationChanged(id) | Effect::MessageAppended(id, _) => Some(id),
-                Effect::AttributeChanged(..)
+                Effect::Listed(_)
+                | Effect::AttributeChanged(..)
                 | Effect::ControlChanged
                 | Effect::KeysChanged(_)
                 | Effect::StatusesChanged => None,

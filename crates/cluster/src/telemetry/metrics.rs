@@ -199,6 +199,7 @@ metrics! {
         SEARCH_INDEX = ("eunoe_search_index_bytes", Kind::Gauge, "By", [], "Memory of the search index; near `limits.search_index_bytes`, older conversations are scanned");
         SEARCH_BUILDING = ("eunoe_search_index_building", Kind::Gauge, "1", [], "1 while the node adds to its search index, and searches scan what it lacks");
         STATE_LOOKUPS = ("eunoe_state_lookups_total", Kind::Counter, "1", [], "Rows looked up by key in RocksDB, across all groups");
+        STATE_SCANS = ("eunoe_state_scans_total", Kind::Counter, "1", [], "Ranges read in RocksDB, across all groups");
         STATE_WRITES = ("eunoe_state_written_rows_total", Kind::Counter, "1", [], "Rows put into or deleted from RocksDB, across all groups");
         ROUNDS = ("eunoe_raft_rounds_total", Kind::Counter, "1", [], "Rounds that this node started; the proposals and read barriers of all groups share each");
         FRAMES = ("eunoe_raft_frames_total", Kind::Counter, "1", [], "Frames with log entries that this node sent to its peers");

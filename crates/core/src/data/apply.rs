@@ -30,6 +30,7 @@ impl Machine for DataMachine {
         let mut hints = Hints::default();
         let mut last = LastHead::default();
         let mut changed = Changed::default();
+        let mut listed = Vec::new();
         let mut own = SplitRow::read(txn)?;
         for operation in &operations {
             if let Some(rejection) = own.as_ref().and_then(|own| own.refuses(operation)) {
@@ -74,7 +75,8 @@ impl Machine for DataMachine {
                 }
                 Operation::StartJournal => desk::journal::start(txn).map(|()| Ok(Reply::Done))?,
                 Operation::Split(step) => {
-                    desk::index::update(txn, std::mem::take(&mut changed), shards(own.as_ref()))?;
+                    let earlier = std::mem::take(&mut changed);
+                    listed.extend(desk::index::update(txn, earlier, shards(own.as_ref()))?);
                     split::apply::step(txn, &mut own, *step, at.index).map(|()| Ok(Reply::Done))?
                 }
             };
@@ -87,8 +89,9 @@ impl Machine for DataMachine {
             replies.push(answer.unwrap_or_else(Reply::Rejected));
         }
         last.write(txn);
-        desk::index::update(txn, changed, shards(own.as_ref()))?;
+        listed.extend(desk::index::update(txn, changed, shards(own.as_ref()))?);
         let mut effects = hints.into_effects(txn)?;
+        effects.append(&mut listed);
         for (operation, reply) in operations.iter().zip(&replies) {
             effects.extend(effects::of_attributes(operation, reply));
         }

@@ -54,7 +54,7 @@ pub use desk::changes::ChangesAfter;
 pub use desk::command::DeskAction;
 pub use desk::listing::IndexRow;
 pub use desk::query::{DeskOf, IndexStatus};
-pub use desk::route::{Route, RouteAndLast, RouteOf, StaffFilter};
+pub use desk::route::{Listed, ListedChange, Route, RouteAndLast, RouteOf, StaffFilter};
 pub use desk::row::DeskRow;
 pub(crate) use invariant::check_row;
 pub use key_range::{KeyRange, key_ranges};

@@ -220,6 +220,9 @@ fn observe_storage(log: &SegmentLog, states: Arc<RocksStates>) {
     observe(&metrics::STATE_LOOKUPS, |observed| {
         observed.set(eunoe_store::rocks::lookups() as f64, &[]);
     });
+    observe(&metrics::STATE_SCANS, |observed| {
+        observed.set(eunoe_store::rocks::scans() as f64, &[]);
+    });
     observe(&metrics::STATE_WRITES, |observed| {
         observed.set(eunoe_store::rocks::written_rows() as f64, &[]);
     });

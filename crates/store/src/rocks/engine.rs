@@ -29,11 +29,17 @@ const BATCH_BYTES: usize = 64;
 const TABLE_SUFFIX: &str = ".sst";
 
 static LOOKUPS: AtomicU64 = AtomicU64::new(0);
+static SCANS: AtomicU64 = AtomicU64::new(0);
 static WRITTEN_ROWS: AtomicU64 = AtomicU64::new(0);
 
 /// The number of rows that this process has looked up by key, in all databases.
 pub fn lookups() -> u64 {
     LOOKUPS.load(Ordering::Relaxed)
+}
+
+/// The number of ranges that this process has read, in all databases.
+pub fn scans() -> u64 {
+    SCANS.load(Ordering::Relaxed)
 }
 
 /// The number of rows that this process has put or deleted, in all databases.
@@ -132,6 +138,7 @@ impl StateView for RocksView<'_> {
     }
 
     fn visit(&self, range: &ScanRange<'_>, take: RowVisitor<'_>) -> Result<(), Fault> {
+        SCANS.fetch_add(1, Ordering::Relaxed);
         let Some(first) = rows::first_key(range) else {
             return Ok(());
         };

@@ -14,7 +14,7 @@ mod seek_bounds;
 mod swap;
 
 pub(crate) use engine::check as fsck_database;
-pub use engine::{RocksState, RocksView, lookups, written_rows};
+pub use engine::{RocksState, RocksView, lookups, scans, written_rows};
 pub use factory::RocksStates;
 pub(crate) use factory::{STATE_DIR, check_format};
 pub use options::RocksOptions;

@@ -68,6 +68,7 @@ async fn streamed_appends_share_syncs_on_every_node() {
 const ROUNDS: &str = "eunoe_raft_rounds_total";
 const FRAMES: &str = "eunoe_raft_frames_total";
 const LOOKUPS: &str = "eunoe_state_lookups_total";
+const SCANS: &str = "eunoe_state_scans_total";
 const ROWS: &str = "eunoe_state_written_rows_total";
 const DECRYPTIONS: &str = "eunoe_decrypted_messages_total";
 const RECORDS: &str = "eunoe_log_records_total";
@@ -339,6 +340,28 @@ async fn a_new_person_searches_each_name_once_and_writes_thirty_rows() {
 
 const WATCHERS: usize = 20;
 
+/// Returns the decryptions, scans and lookups of the only node.
+async fn counts(cluster: &Cluster) -> [f64; 3] {
+    let families = exposition::parse(&cluster.metrics(1).await).unwrap();
+    [DECRYPTIONS, SCANS, LOOKUPS].map(|name| families[name].sum(name, &[]))
+}
+
+/// Returns how much those counts grow for a call. A watch that a busy machine delays reads the message for itself, and the
+/// node's timers read too. So this takes the lowest of many calls.
+async fn lowest_counts(cluster: &Cluster, mut call: impl AsyncFnMut()) -> [f64; 3] {
+    let mut lowest = [f64::MAX; 3];
+    let mut of_scrape = lowest;
+    for _ in 0..15 {
+        let idle = counts(cluster).await;
+        let before = counts(cluster).await;
+        call().await;
+        let after = counts(cluster).await;
+        of_scrape = std::array::from_fn(|at| of_scrape[at].min(before[at] - idle[at]));
+        lowest = std::array::from_fn(|at| lowest[at].min(after[at] - before[at]));
+    }
+    std::array::from_fn(|at| lowest[at] - of_scrape[at])
+}
+
 /// Returns the response that has a conversation's message.
 async fn report_of(watch: &mut InboxWatch, seq: u64) -> WatchInboxResponse {
     loop {
@@ -354,10 +377,8 @@ async fn report_of(watch: &mut InboxWatch, seq: u64) -> WatchInboxResponse {
     }
 }
 
-/// A scan of the unread messages would decrypt them. A watch that a busy machine delays reads for itself, so this takes
-/// the median of many messages.
-#[tokio::test(flavor = "multi_thread")]
-async fn twenty_watchers_of_a_hundred_unread_messages_share_one_decryption_and_scan_nothing() {
+/// Returns the counts for a message with twenty watches, and without any.
+async fn count_watched(wants_updates: bool) -> [[f64; 3]; 2] {
     let cluster = Cluster::start_with(Setup {
         nodes: 1,
         ..routes(false)
@@ -373,9 +394,10 @@ async fn twenty_watchers_of_a_hundred_unread_messages_share_one_decryption_and_s
     let unread = client.append_many((0..100).map(|_| message()).collect()).await;
     assert!(unread.iter().all(Result::is_ok));
     let position = client.list_inbox(Default::default()).await.unwrap().position;
+    let unwatched = lowest_counts(&cluster, async || drop(client.append(message()).await.unwrap())).await;
     let mut watches = Vec::from_iter((0..WATCHERS).map(|number| {
         let watch = client.watch_inbox(InboxFilter::default(), position.clone());
-        if number % 2 == 0 {
+        if wants_updates || number == 0 {
             watch.with_updates()
         } else {
             watch
@@ -390,16 +412,33 @@ async fn twenty_watchers_of_a_hundred_unread_messages_share_one_decryption_and_s
     tokio::time::timeout(WAIT_TIMEOUT, Box::pin(updated))
         .await
         .unwrap();
-    let mut counts = Vec::new();
-    for _ in 0..15 {
-        let before = count(&cluster, 1, DECRYPTIONS).await;
+    let watched = lowest_counts(&cluster, async || {
         let reports = send().await;
-        counts.push((count(&cluster, 1, DECRYPTIONS).await - before) as u64);
-        assert_eq!(
-            (reports[0].updates[0].unread, reports[1].entries[0].unread),
-            (100, 100)
-        );
-    }
-    counts.sort_unstable();
-    assert_eq!(counts[counts.len() / 2], 1, "{counts:?}");
+        for report in reports {
+            let unread = report
+                .updates
+                .iter()
+                .map(|it| it.unread)
+                .chain(report.entries.iter().map(|it| it.unread));
+            assert_eq!(Vec::from_iter(unread), [100]);
+        }
+    })
+    .await;
+    [watched, unwatched]
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn twenty_watchers_of_updates_share_one_decryption_and_read_nothing() {
+    let [watched, [_, _, lookups]] = Box::pin(count_watched(true)).await;
+    assert_eq!(watched, [1.0, 0.0, lookups]);
+}
+
+/// Each reads the conversation's participants, and none its hundred unread messages.
+#[tokio::test(flavor = "multi_thread")]
+async fn twenty_watchers_of_whole_entries_share_one_decryption() {
+    let [[decryptions, scans, _], _] = Box::pin(count_watched(false)).await;
+    assert!(
+        decryptions == 1.0 && scans <= WATCHERS as f64,
+        "{decryptions} decryptions, {scans} scans"
+    );
 }

@@ -6,8 +6,7 @@ use std::sync::Arc;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::groups::Following;
 use eunoe_core::data::{
-    ConversationKeys, ConversationState, KeysAfter, MessageRow, News, NewsAfter, Page, ReadLimit,
-    RevisionState,
+    ConversationKeys, ConversationState, KeysAfter, News, NewsAfter, Page, ReadLimit, RevisionState,
 };
 use eunoe_raft::Moment;
 use eunoe_types::{Kid, NodeId, Seq, TimeMs};
@@ -16,6 +15,7 @@ use super::guard::Watched;
 use super::hub::Listener;
 use super::live::LiveMessage;
 use super::notified::UnsentNotice;
+use super::sizes::{FRAME_BYTES, page_bytes};
 use super::subscription::{Subscriber, Subscription, TailEvent};
 use crate::messaging::{Position, sight};
 use crate::storage::cache::conversation_not_found;
@@ -25,8 +25,6 @@ const BATCH: ReadLimit = ReadLimit {
     rows: 128,
     bytes: 128 * 1024,
 };
-/// In-memory overhead of an event in bytes, in addition to its content.
-pub(super) const FRAME_BYTES: usize = 256;
 
 pub(super) struct Cursor {
     pub(super) subscription: Arc<Subscription>,
@@ -260,20 +258,4 @@ impl Cursor {
             ..chat.position(self.watched().conversation(), seq, self.revision)?
         })
     }
-}
-
-/// Returns an upper bound on the size of the events of an answer.
-pub(super) fn news_bytes((news, _): &(News, ConversationKeys)) -> usize {
-    match news {
-        News::Revisions { page, .. } | News::Messages { page, .. } => page_bytes(page),
-        News::Missing | News::Removed => 0,
-    }
-}
-
-pub(super) fn page_bytes(page: &Page) -> usize {
-    page.messages.iter().map(|(_, row)| row_bytes(row)).sum()
-}
-
-pub(super) fn row_bytes(row: &MessageRow) -> usize {
-    FRAME_BYTES + row.envelope_bytes()
 }

@@ -14,11 +14,12 @@ use futures::stream::{self, BoxStream, Stream, StreamExt as _};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
-use super::cursor::{Cursor, FRAME_BYTES, NeededBarrier, Step, Unsent};
+use super::cursor::{Cursor, NeededBarrier, Step, Unsent};
 use super::inbox::Due;
 use super::notice::Notice;
 use super::outbox::{Outbox, outbox};
 use super::reads::{Answer, Reads};
+use super::sizes::FRAME_BYTES;
 use super::subscription::{Opened, Subscriber, Subscription, TailEvent, TailRequest, Verdict};
 use crate::call::caller::Caller;
 use crate::messaging::{ChatService, Position};

@@ -6,15 +6,12 @@
 use std::sync::Arc;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_cluster::groups::Groups;
-use eunoe_core::StateView;
-use eunoe_core::control::{self, FencedKey, KeyState, KeyStateRow};
+use eunoe_core::control::{self, KeyState, KeyStateRow};
 use eunoe_core::data::{ConversationKeys, KeysAfter};
-use eunoe_raft::GroupHandle;
 use eunoe_types::{ErrorCode, Fault, Kid, Retry, TenantId};
 use futures::stream::{BoxStream, Stream, StreamExt as _};
 
-use super::hub::Hub;
+use super::checked::{Checked, FENCES, epoch_of, last_applied};
 use super::inbox::Signal;
 use super::known_keys::KnownKeys;
 use super::live::LiveMessage;
@@ -23,7 +20,6 @@ use crate::call::caller::Caller;
 use crate::cipher::decrypt::MessageView;
 use crate::gate::permit;
 use crate::gate::permitted_read::PermittedRead;
-use crate::gate::rule_cache::RuleCache;
 use crate::messaging::ChatService;
 use crate::storage::cache::CachedConversation;
 use crate::storage::encrypted::EncryptedPage;
@@ -31,46 +27,10 @@ use crate::storage::reach::{Reach, Waiting};
 
 /// Delay after which the caller should resume an ended stream.
 const RESUME_AFTER_MS: u64 = 10;
-/// Number of fences checked per batch.
-pub(super) const FENCES: usize = 1_024;
 
 /// Beyond this many changes, checking a conversation's keys is cheaper than reading the changes. An idle
 /// subscription can be thousands of changes behind.
 const LOOKUPS_MAX: usize = 8;
-
-/// How far the changes of keys and rules have been checked.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Checked {
-    /// The hub's count of alerts.
-    pub(super) alerts: u64,
-    /// The last fence.
-    pub(super) fence: FencedKey,
-    /// Fence rows are removed when the epoch changes.
-    pub(super) epoch: u64,
-    pub(super) rule_change: u64,
-}
-
-impl Checked {
-    pub(super) fn now(hub: &Hub, groups: &Groups, rules: &RuleCache) -> Result<Self, Fault> {
-        // Read this first: a fence in between then counts as a new alert.
-        let alerts = hub.alerts();
-        Ok(Self {
-            alerts,
-            fence: last_applied(groups.control()),
-            epoch: groups.control().with_view(epoch_of)??,
-            rule_change: *rules.last_change(),
-        })
-    }
-
-    fn max(self, other: Self) -> Self {
-        Self {
-            alerts: self.alerts.max(other.alerts),
-            fence: self.fence.max(other.fence),
-            epoch: self.epoch.max(other.epoch),
-            rule_change: self.rule_change.max(other.rule_change),
-        }
-    }
-}
 
 /// A conversation that a stream serves.
 pub(super) struct Watched {
@@ -127,7 +87,7 @@ impl Watched {
         read: PermittedRead,
         keys: Arc<KnownKeys>,
     ) -> ApiResult<(Self, Checked)> {
-        let checked = Checked::now(&chat.hub, &chat.context.groups, &chat.gate.cache)?;
+        let checked = Checked::now(chat.hub.alerts(), &chat.context.groups, &chat.gate.cache)?;
         let since = chat.context.control_index();
         Ok((
             Self {
@@ -460,18 +420,6 @@ impl Watched {
             // indefinitely.
             KeyState::Erased { .. } => key.bucket.is_none(),
         })
-    }
-}
-
-pub(super) fn epoch_of(view: &dyn StateView) -> Result<u64, Fault> {
-    Ok(control::epoch(view)?.map_or(0, |epoch| epoch.epoch))
-}
-
-/// Returns the position after all fences that the keyring has.
-fn last_applied(control: &GroupHandle) -> FencedKey {
-    FencedKey {
-        index: control.applied().map_or(0, |at| at.index),
-        kid: Kid([u8::MAX; 16]),
     }
 }
 

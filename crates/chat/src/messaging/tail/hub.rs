@@ -6,14 +6,15 @@ use std::time::Duration;
 
 use eunoe_cluster::context::change_counter::ChangeCounter;
 use eunoe_core::data::ConversationKeys;
-use eunoe_core::{Effect, ShardMap};
+use eunoe_core::{AppendedRow, Effect, ShardMap};
 use eunoe_raft::{Moment, watch};
 use eunoe_types::{ConversationId, GroupId, Kid};
 use tokio::time::Instant;
 
-use super::guard::Checked;
+use super::checked::Checked;
 use super::inbox::Signal;
 use super::known_keys::KnownKeys;
+use super::listed::{TenantListener, TenantListeners};
 use super::live::LiveMessage;
 use super::notice::Notice;
 
@@ -46,6 +47,7 @@ impl Listeners {
 #[derive(Default)]
 pub struct Hub {
     listeners: Mutex<Listeners>,
+    tenants: TenantListeners,
     /// Counts changes to the set of usable keys and to rules.
     alerts: ChangeCounter,
     /// Every listener that a change up to here may concern has been marked as suspect.
@@ -128,6 +130,11 @@ impl Hub {
         }
     }
 
+    /// Listens to all changes of a tenant's conversations from now on.
+    pub fn listen_to_tenant(&self, tenant: Kid) -> TenantListener {
+        self.tenants.listen(tenant)
+    }
+
     /// Whether this node has any subscription.
     pub fn has_listeners(&self) -> bool {
         !self.lock().signals.is_empty()
@@ -206,27 +213,41 @@ impl Hub {
     }
 
     /// Passes on the effects of entries that were proposed before `logged`.
-    pub fn applied(&self, effects: &[Effect], logged: Moment) {
+    pub fn applied(&self, group: GroupId, effects: &[Effect], logged: Moment) {
         let listeners = self.lock();
         let applied = Instant::now();
+        let decode = |appended: &AppendedRow| {
+            let row = appended.decode().ok()?;
+            Some(Arc::new(LiveMessage::new(appended.seq, row, logged, applied)))
+        };
+        let has_inboxes = !self.tenants.is_empty();
+        // The last message of each conversation of the current command, and its decoded form if it was needed.
+        let mut last = BTreeMap::new();
         for effect in effects {
             match effect {
-                Effect::ConversationChanged(id) => listeners.of(*id).for_each(Signal::wake),
+                Effect::ConversationChanged(id) => {
+                    last.remove(id);
+                    listeners.of(*id).for_each(Signal::wake);
+                }
                 Effect::MessageAppended(id, appended) => {
                     let mut message = None;
-                    let seq = appended.seq;
-                    let decode = || {
-                        appended
-                            .decode()
-                            .map(|row| Arc::new(LiveMessage::new(seq, row, logged, applied)))
-                    };
                     for signal in listeners.of(*id) {
-                        match message.get_or_insert_with(decode) {
-                            Ok(message) => signal.offer(message),
+                        match message.get_or_insert_with(|| decode(appended)) {
+                            Some(message) => signal.offer(message),
                             // The read reports the fault.
-                            Err(_) => signal.wake(),
+                            None => signal.wake(),
                         }
                     }
+                    if has_inboxes {
+                        last.insert(*id, (appended, message));
+                    }
+                }
+                Effect::Listed(listed) => {
+                    self.tenants.announce(group, listed, |id| {
+                        let (appended, message) = last.get_mut(id)?;
+                        message.get_or_insert_with(|| decode(appended)).clone()
+                    });
+                    last.clear();
                 }
                 Effect::AttributeChanged(..)
                 | Effect::ControlChanged
@@ -247,6 +268,7 @@ impl Hub {
 
     /// Makes all subscriptions read, because a snapshot has replaced a group's state, or keys are reinstated.
     pub fn replaced(&self) {
+        self.tenants.replaced();
         let listeners = self.lock();
         listeners.signals.values().for_each(|(_, it)| it.wake());
     }
@@ -270,9 +292,9 @@ mod tests {
         let hub = Arc::new(Hub::default());
         let inbox = Arc::new(Inbox::default());
         let listener = hub.listen(ONE, ACME, inbox.signal(7));
-        hub.applied(&[Effect::ConversationChanged(TWO)], Moment::now());
+        hub.applied(GroupId(1), &[Effect::ConversationChanged(TWO)], Moment::now());
         assert_eq!(inbox.take(8), []);
-        hub.applied(&[Effect::ConversationChanged(ONE)], Moment::now());
+        hub.applied(GroupId(1), &[Effect::ConversationChanged(ONE)], Moment::now());
         assert_eq!(inbox.take(8), [(7, Due::Read)]);
         let notice = Notice::Typing(TypingNotice {
             participant: 3,

@@ -7,9 +7,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use tokio::sync::Notify;
 
-use super::cursor::row_bytes;
 use super::live::LiveMessage;
 use super::notice::{EncryptedDraft, Notice, WantedNotices};
+use super::sizes::row_bytes;
 
 /// Number of typing notices and read markers buffered for a slow feed before it misses some.
 const NOTICES_MAX: usize = 256;
@@ -233,9 +233,9 @@ mod tests {
     use eunoe_types::{MessageId, Seq, TimeMs};
     use tokio::time::Instant;
 
-    use super::super::cursor::FRAME_BYTES;
     use super::super::notice::TypingNotice;
     use super::super::notice::tests::draft;
+    use super::super::sizes::FRAME_BYTES;
     use super::*;
 
     fn message() -> Arc<LiveMessage> {

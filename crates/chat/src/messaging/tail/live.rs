@@ -10,14 +10,17 @@ use tokio::time::Instant;
 use crate::cipher::shared::SharedDecryption;
 
 /// It lasts until the last subscriber has taken it.
-pub(super) struct LiveMessage {
+pub struct LiveMessage {
     /// The stored sequence number.
-    pub(super) seq: Seq,
-    pub(super) row: MessageRow,
+    pub seq: Seq,
+    /// Its row.
+    pub row: MessageRow,
     /// A moment after it was submitted.
     pub(super) logged: Moment,
-    pub(super) applied: Instant,
-    pub(super) decryption: SharedDecryption,
+    /// When this node applied it.
+    pub applied: Instant,
+    /// Its decryption.
+    pub decryption: SharedDecryption,
 }
 
 impl LiveMessage {

@@ -12,7 +12,7 @@ use eunoe_proto::peer::relay_notice_request::Notice as Relayed;
 use eunoe_proto::peer::{RelayNoticeRequest, RelayedDraft, RelayedReadMarker};
 use eunoe_types::{ConversationId, Decoder, Encoder, KeyRefs, Kid, MessageId, Seq, TimeMs, limits};
 
-use super::cursor::FRAME_BYTES;
+use super::sizes::FRAME_BYTES;
 use crate::storage::encrypted::EncryptedPage;
 
 /// More than the longest text needs with its padding and the people whom it is about.

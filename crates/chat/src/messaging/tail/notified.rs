@@ -4,8 +4,9 @@ use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{ConversationKeys, DeskOf, MessageSeq, Page, ParticipantRow, ParticipantsOf, Sight};
 use eunoe_types::Seq;
 
-use super::cursor::{Cursor, FRAME_BYTES, page_bytes};
+use super::cursor::Cursor;
 use super::notice::{EncryptedDraft, Notice};
+use super::sizes::{FRAME_BYTES, page_bytes};
 use super::subscription::{Subscriber, TailEvent};
 use crate::cipher::decrypt::{MaybeErased, ParticipantView};
 use crate::messaging::sight::admit;

@@ -8,7 +8,7 @@ use eunoe_core::data::{ConversationKeys, KeysAfter, News, NewsAfter};
 use eunoe_types::Fault;
 use futures::future::join_all;
 
-use super::cursor::news_bytes;
+use super::sizes::news_bytes;
 
 /// The query of one subscription.
 type Read = (NewsAfter, KeysAfter);

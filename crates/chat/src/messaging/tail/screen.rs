@@ -11,7 +11,7 @@ use eunoe_cluster::node_error::NodeError;
 use eunoe_core::{StateView, control};
 use eunoe_types::{Fault, Kid};
 
-use super::guard::{Checked, FENCES, epoch_of};
+use super::checked::{Checked, FENCES, epoch_of};
 use super::hub::Hub;
 use crate::gate::rule_cache::RuleCache;
 use crate::messaging::ChatService;
@@ -93,7 +93,7 @@ impl Screen {
         let erased = groups.control().with_view(control::erased_count)??;
         let reinstatements = groups.control().with_view(control::reinstated)??.number;
         Ok(Self {
-            checked: Checked::now(hub, groups, rules)?,
+            checked: Checked::now(hub.alerts(), groups, rules)?,
             erased,
             fenced: ScreenedFences {
                 kids: BTreeSet::new(),

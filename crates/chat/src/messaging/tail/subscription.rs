@@ -7,8 +7,9 @@ use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{DeskOf, HeadOf, Sight};
 use eunoe_types::{Seq, TenantId, TimeMs};
 
+use super::checked::Checked;
 use super::cursor::Cursor;
-use super::guard::{Checked, Watched};
+use super::guard::Watched;
 use super::inbox::{Inbox, Signal};
 use super::notice::WantedNotices;
 use crate::call::caller::{Caller, Reader};

@@ -1,5 +1,6 @@
 //! The proposal batcher collects operations, and proposes them as one command in the node's next round.
 
+mod backlog;
 mod command;
 mod pipeline;
 
@@ -7,8 +8,8 @@ use std::sync::Arc;
 
 use eunoe_core::data;
 use eunoe_raft::{GroupHandle, RoundReceiver, RoundSender, Turn};
-use eunoe_types::limits;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use eunoe_types::{Kid, limits};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 
@@ -16,6 +17,7 @@ use super::route::Routes;
 use super::{SubmitError, Submitted};
 use crate::peer::calls::Peers;
 use crate::telemetry::trace;
+use backlog::{Backlog, Counted};
 use command::Command;
 use pipeline::Pipeline;
 
@@ -36,6 +38,8 @@ struct Pending {
     span: Option<trace::Context>,
     /// Queue capacity, released when the reply is sent.
     _permit: OwnedSemaphorePermit,
+    /// Counts a message until then.
+    _counted: Option<Counted>,
 }
 
 impl Pending {
@@ -51,6 +55,7 @@ impl Pending {
 pub(super) struct ProposalBatcher {
     queue: RoundSender<Pending>,
     bytes: Arc<Semaphore>,
+    pub(super) backlog: Backlog,
 }
 
 impl ProposalBatcher {
@@ -82,13 +87,16 @@ impl ProposalBatcher {
         Self {
             queue,
             bytes: Arc::new(Semaphore::new(QUEUE_BYTES)),
+            backlog: Backlog::new(),
         }
     }
 
+    /// With a tenant, the operation counts as a message in its backlog.
     pub(super) async fn submit(
         &self,
         leading: Option<Vec<u8>>,
         operation: Vec<u8>,
+        tenant: Option<Kid>,
         deadline: Instant,
     ) -> Result<Submitted, SubmitError> {
         let enqueue = async {
@@ -97,23 +105,22 @@ impl ProposalBatcher {
                     leading.as_ref().map_or(0, Vec::len) + operation.len(),
                 )?)
                 .await;
-            let (pending, submitted) = pending(leading, operation, permit.map_err(|_| SubmitError::Stopped)?);
+            let (reply, submitted) = oneshot::channel();
+            let pending = Pending {
+                leading,
+                operation,
+                since: Instant::now(),
+                reply,
+                span: trace::current_span(),
+                _permit: permit.map_err(|_| SubmitError::Stopped)?,
+                _counted: tenant.map(|it| self.backlog.count(it)),
+            };
             self.queue.send(pending).await.map_err(|_| SubmitError::Stopped)?;
             Ok(submitted)
         };
         match tokio::time::timeout_at(deadline, enqueue).await {
             Ok(submitted) => submitted,
             Err(_) => Err(SubmitError::Overloaded),
-        }
-    }
-
-    pub(super) fn try_submit(&self, operation: Vec<u8>) -> Result<Submitted, SubmitError> {
-        let permit = Arc::clone(&self.bytes).try_acquire_many_owned(permits_for(operation.len())?);
-        let (pending, submitted) = pending(None, operation, permit.map_err(|_| SubmitError::Overloaded)?);
-        match self.queue.try_send(pending) {
-            Ok(()) => Ok(submitted),
-            Err(mpsc::error::TrySendError::Full(_)) => Err(SubmitError::Overloaded),
-            Err(mpsc::error::TrySendError::Closed(_)) => Err(SubmitError::Stopped),
         }
     }
 }
@@ -124,25 +131,6 @@ fn permits_for(bytes: usize) -> Result<u32, SubmitError> {
         // The message size limits keep operations far below this.
         _ => Err(SubmitError::Overloaded),
     }
-}
-
-fn pending(
-    leading: Option<Vec<u8>>,
-    operation: Vec<u8>,
-    permit: OwnedSemaphorePermit,
-) -> (Pending, Submitted) {
-    let (reply, submitted) = oneshot::channel();
-    (
-        Pending {
-            leading,
-            operation,
-            since: Instant::now(),
-            reply,
-            span: trace::current_span(),
-            _permit: permit,
-        },
-        submitted,
-    )
 }
 
 async fn run(group: Arc<Routes>, peers: Peers, mut waiting: RoundReceiver<Pending>) {

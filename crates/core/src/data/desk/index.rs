@@ -7,13 +7,13 @@ use eunoe_types::{ConversationId, Fault, Kid};
 
 use super::journal::{Entry, Journal};
 use super::listing::{IndexRow, Listing};
-use super::route::Route;
+use super::route::{Listed, ListedChange, Route};
 use super::row::DeskRow;
 use crate::data::command::Operation;
 use crate::data::purge_row::erased_marker_key;
 use crate::data::query::{conversation, conversation_heads, head, participants};
 use crate::data::row::{HeadRow, ParticipantKind, ParticipantRow};
-use crate::{ShardRange, Txn};
+use crate::{Effect, ShardRange, Txn};
 
 /// Number of existing conversations that one operation lists.
 const BUILD_STEP: usize = 256;
@@ -77,46 +77,54 @@ pub(in crate::data) fn build(txn: &mut Txn<'_>, shards: ShardRange) -> Result<()
 }
 
 /// Moves or journals the conversations that a command changed, if the group has an index.
-pub(in crate::data) fn update(txn: &mut Txn<'_>, changed: Changed, shards: ShardRange) -> Result<(), Fault> {
+pub(in crate::data) fn update(
+    txn: &mut Txn<'_>,
+    changed: Changed,
+    shards: ShardRange,
+) -> Result<Option<Effect>, Fault> {
     if changed.0.is_empty() {
-        return Ok(());
+        return Ok(None);
     }
     let Some(mut index) = IndexRow::read(txn)? else {
-        return Ok(());
+        return Ok(None);
     };
-    let mut journalled: BTreeMap<Kid, Vec<Entry>> = BTreeMap::new();
+    let before = index.changes;
+    let mut changes = Vec::with_capacity(changed.0.len());
+    let mut journalled: BTreeMap<Kid, Vec<(Entry, Route)>> = BTreeMap::new();
     for (id, extent) in changed.0 {
         if extent == Extent::Appended
             && let Some(journal) = &index.journal
-            && let Some((tenant, entry)) = journal_entry(txn, journal, id)?
+            && let Some((tenant, entry, route)) = journal_entry(txn, journal, id)?
         {
-            journalled.entry(tenant).or_default().push(entry);
+            journalled.entry(tenant).or_default().push((entry, route));
         } else {
-            relist(txn, &mut index, &id, extent)?;
+            changes.extend(relist(txn, &mut index, &id, extent)?);
         }
     }
     if let Some(journal) = &mut index.journal {
-        journal.add(txn, &mut index.changes, &journalled);
+        journal.add(txn, &mut index.changes, &journalled, &mut changes);
         journal.fold(txn, index.changes, shards)?;
     }
     txn.put(IndexRow::KEY.to_vec(), index.encode());
-    Ok(())
+    let numbers = before..index.changes;
+    Ok(Some(Effect::Listed(Listed { numbers, changes })))
 }
 
-/// Returns the tenant and the entry for new messages, unless the conversation must be listed again. A new author may be
+/// Returns the tenant, entry and route for new messages, unless the conversation must be listed again. A new author may be
 /// an agent.
 fn journal_entry(
     txn: &Txn<'_>,
     journal: &Journal,
     id: ConversationId,
-) -> Result<Option<(Kid, Entry)>, Fault> {
+) -> Result<Option<(Kid, Entry, Route)>, Fault> {
     let head = head(txn, &id)?.ok_or_else(missing)?;
     let time = head.activity();
     let listing = Listing::read(txn, &id)?;
     let listing = listing.filter(|it| it.participants == head.participants && journal.accepts(it, time));
     Ok(listing.and_then(|listing| {
-        let staff = listing.route?.staff;
-        Some((listing.tenant, Entry { id, time, staff }))
+        let route = listing.route?;
+        let staff = route.staff;
+        Some((listing.tenant, Entry { id, time, staff }, route))
     }))
 }
 
@@ -133,7 +141,12 @@ fn missing() -> Fault {
     Fault::broken("a changed conversation is missing")
 }
 
-fn relist(txn: &mut Txn<'_>, index: &mut IndexRow, id: &ConversationId, extent: Extent) -> Result<(), Fault> {
+fn relist(
+    txn: &mut Txn<'_>,
+    index: &mut IndexRow,
+    id: &ConversationId,
+    extent: Extent,
+) -> Result<Option<ListedChange>, Fault> {
     let head = head(txn, id)?.ok_or_else(missing)?;
     let change = index.changes + 1;
     let is_reusable = |old: &Listing| {
@@ -143,7 +156,7 @@ fn relist(txn: &mut Txn<'_>, index: &mut IndexRow, id: &ConversationId, extent: 
     };
     let mut listing = match Listing::read(txn, id)?.inspect(|old| old.unlist(txn, id)) {
         Some(old) if is_reusable(&old) => old,
-        None if txn.contains(&erased_marker_key(&id.kid()))? => return Ok(()),
+        None if txn.contains(&erased_marker_key(&id.kid()))? => return Ok(None),
         old => new_listing(txn, id, &head, old, index.has_journal().then_some(change))?,
     };
     if let Some(route) = listing.route.as_mut().filter(|_| extent > Extent::Appended) {
@@ -153,7 +166,12 @@ fn relist(txn: &mut Txn<'_>, index: &mut IndexRow, id: &ConversationId, extent: 
     listing.time = head.activity();
     listing.change = change;
     listing.insert(txn, id);
-    Ok(())
+    Ok(Some(ListedChange {
+        tenant: listing.tenant,
+        id: *id,
+        number: change,
+        route: listing.route,
+    }))
 }
 
 /// It has a route if `revised` is given.

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use eunoe_types::{ConversationId, DecodeError, Fault, Kid, TimeMs};
 
 use super::listing::{IndexRow, Listing};
-use super::route::StaffFilter;
+use super::route::{ListedChange, Route, StaffFilter};
 use crate::data::query::head;
 use crate::encoding::{List, fields, row};
 use crate::{ScanRange, ShardRange, StateView, Txn, table};
@@ -228,22 +228,31 @@ impl Journal {
         time <= with_lag(listing.time) && self.newest <= with_lag(time)
     }
 
-    /// Adds the entries that it accepted in one command, and counts them in `changes`.
+    /// Adds the entries that it accepted in one command, counts them in `changes`, and notes them in `listed`.
     pub(super) fn add(
         &mut self,
         txn: &mut Txn<'_>,
         changes: &mut u64,
-        by_tenant: &BTreeMap<Kid, Vec<Entry>>,
+        by_tenant: &BTreeMap<Kid, Vec<(Entry, Route)>>,
+        listed: &mut Vec<ListedChange>,
     ) {
         let newest_before = self.newest;
         for (tenant, entries) in by_tenant {
             for entries in entries.chunks(ROW_ENTRIES_MAX) {
-                *changes += entries.len() as u64;
-                self.newest = entries.iter().map(|it| it.time).fold(self.newest, TimeMs::max);
+                for (entry, route) in entries {
+                    *changes += 1;
+                    self.newest = self.newest.max(entry.time);
+                    listed.push(ListedChange {
+                        tenant: *tenant,
+                        id: entry.id,
+                        number: *changes,
+                        route: Some(*route),
+                    });
+                }
                 let stored = Stored {
                     newest_before,
                     newest: self.newest,
-                    entries: entries.to_vec(),
+                    entries: entries.iter().map(|(entry, _)| *entry).collect(),
                 };
                 txn.put(key(tenant, *changes), stored.encode());
                 txn.put(order_key(*changes), tenant.0.to_vec());

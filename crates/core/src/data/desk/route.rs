@@ -1,5 +1,7 @@
 //! Tells a watch whom a conversation's change may concern, and whether it only got messages.
 
+use std::ops::Range;
+
 use eunoe_types::{ConversationId, Fault, Kid, Seq};
 
 use super::listing::Listing;
@@ -41,6 +43,28 @@ pub struct Route {
 }
 
 fields! { Route { staff, revised } }
+
+/// The changes that one command has added to a group's index.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Listed {
+    /// From the number of the group's last change before them, to that after them.
+    pub numbers: Range<u64>,
+    /// All of them.
+    pub changes: Vec<ListedChange>,
+}
+
+/// One conversation's change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ListedChange {
+    /// The tenant's key.
+    pub tenant: Kid,
+    /// The conversation.
+    pub id: ConversationId,
+    /// The change's number in its group.
+    pub number: u64,
+    /// The conversation's route after it.
+    pub route: Option<Route>,
+}
 
 /// Asks for a conversation's route. `None` if it has not changed since the journal started, or was purged. Needs
 /// cluster version 18.
