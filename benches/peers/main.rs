@@ -65,6 +65,7 @@ async fn main() -> Result<(), Failure> {
     let mut record = Record::from_env();
     // The workloads take turns, so that the idle servers of one take no CPU from another.
     let live = Box::pin(live::run(&plan, &mut record)).await?;
+    Box::pin(live::overload::run(&plan, &mut record)).await?;
     Box::pin(live::with_own_connections(&plan, &mut record)).await?;
     Box::pin(live::cities::run(&plan, &mut record)).await?;
     let groups = Box::pin(live::group_costs(&plan, &mut record)).await?;

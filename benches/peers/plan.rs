@@ -23,6 +23,7 @@ pub(crate) const ROUND_SECONDS: usize = 20;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Part {
     Live,
+    Overload,
     Connections,
     Cities,
     Groups,
@@ -34,8 +35,9 @@ pub(crate) enum Part {
     Search,
 }
 
-const PARTS: [(&str, Part); 10] = [
+const PARTS: [(&str, Part); 11] = [
     ("live", Part::Live),
+    ("overload", Part::Overload),
     ("connections", Part::Connections),
     ("cities", Part::Cities),
     ("groups", Part::Groups),

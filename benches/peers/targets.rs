@@ -149,7 +149,12 @@ fn live_chat(plan: &Plan, live: Option<&Comparison>) -> [Row; 2] {
     let scores = vec![
         score(POSTGRES, 3.0, |live| &live.postgres.ramp),
         score("batched PostgreSQL", 1.0, |live| &live.batched.ramp),
-        score("unwatched", 0.8, |live| &live.unwatched.ramp),
+        score("unwatched", 0.85, |live| &live.unwatched.ramp),
+        check(
+            "× unwatched, saturated".to_owned(),
+            AtLeast(0.85),
+            live.and_then(|live| live.eunoe.saturated_rate().zip(live.unwatched.saturated_rate())),
+        ),
     ];
     let medians = LIGHT_RATES.map(|rate| {
         let medians = live.and_then(|live| {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use eunoe_benches::cluster::Cluster;
 use eunoe_benches::live_chat::deliveries::SUBSCRIBERS;
-use eunoe_benches::live_chat::load::Step;
+use eunoe_benches::live_chat::load::{Pace, Step};
 use eunoe_benches::live_chat::ramp::{FIRST_RATE, Ramp};
 use eunoe_benches::plot;
 use eunoe_benches::record::Record;
@@ -24,6 +24,8 @@ use crate::tls::Certificates;
 
 /// The rates at which the medians are compared.
 pub(crate) const LIGHT_RATES: [f64; 2] = [100.0, 400.0];
+/// Enough callers to saturate any of the systems, at a rate that none reaches.
+const SATURATION: Pace = Pace::Limited(100_000.0, 512);
 /// The subscribers that each have a connection.
 const CONNECTIONS: usize = 5_000;
 
@@ -180,7 +182,7 @@ pub(crate) async fn with_own_connections(plan: &Plan, record: &mut Record) -> Re
 pub(super) async fn turn(
     system: &mut Measured,
     plan: &Plan,
-    run: impl AsyncFn(f64, Duration) -> Result<Step, Failure>,
+    run: impl AsyncFn(Pace, Duration) -> Result<Step, Failure>,
 ) {
     eprintln!(
         "live chat on {}, round {}",
@@ -189,19 +191,25 @@ pub(super) async fn turn(
     );
     let ramp: &mut Ramp = &mut system.ramp;
     if ramp.probes.is_empty() {
-        ramp.probe(async |rate| run(rate, plan.length).await).await;
+        ramp.probe(async |rate| run(Pace::Fixed(rate), plan.length).await)
+            .await;
         for rate in LIGHT_RATES {
-            match run(rate, plan.length).await {
+            match run(Pace::Fixed(rate), plan.length).await {
                 Ok(step) => system.others.push((table::LIGHT, step)),
                 Err(error) => ramp.obstacle = Some(error.to_string()),
             }
         }
     } else if ramp.obstacle.is_none()
-        && let Err(error) = run(ramp.next_rate(), 2 * plan.length).await
+        && let Err(error) = run(Pace::Fixed(ramp.next_rate()), 2 * plan.length).await
     {
         ramp.obstacle = Some(error.to_string());
     }
-    ramp.round(async |rate| run(rate, plan.round_length).await).await;
+    ramp.round(async |rate| run(Pace::Fixed(rate), plan.round_length).await)
+        .await;
+    match run(SATURATION, plan.round_length).await {
+        Ok(step) => system.others.push((table::SATURATED, step)),
+        Err(error) => ramp.obstacle = Some(error.to_string()),
+    }
 }
 
 impl Comparison {

@@ -9,8 +9,8 @@ use eunoe_benches::cluster::Cluster;
 use eunoe_benches::consent::{put_policy, start};
 use eunoe_benches::live_chat::deliveries::{Deliveries, SUBSCRIBERS, text};
 use eunoe_benches::live_chat::inboxes::{agent_of, is_answer};
-use eunoe_benches::live_chat::load::{Chat, Load, Step};
-use eunoe_benches::{erasures, to_failure};
+use eunoe_benches::live_chat::load::{Chat, Load, Pace, Step};
+use eunoe_benches::{erasures, fences, to_failure};
 use eunoe_client::desk_types::ListInboxRequest;
 use eunoe_client::types::{ContentState, LegalBasis, MessageInput, Participant, ParticipantKind};
 use eunoe_client::{Client, input};
@@ -31,6 +31,9 @@ const PREPARATION_TIMEOUT: Duration = Duration::from_hours(1);
 /// Preparation stops before the kernel has to kill a process.
 const AVAILABLE_BYTES_MIN: u64 = 1 << 30;
 
+/// The clients that overload a cluster. One alone has too few messages in flight to be refused.
+const FLOODING_CLIENTS: usize = 16;
+
 /// The stored conversations, which outlast a restart of the cluster.
 pub(crate) struct Population {
     ids: Arc<[String]>,
@@ -46,6 +49,8 @@ struct People {
 
 struct EunoeChat {
     client: Client,
+    /// The clients that append, each to its own conversations.
+    senders: Vec<Client>,
     ids: Arc<[String]>,
     people: Arc<People>,
 }
@@ -152,8 +157,10 @@ impl Population {
         if self.people.has_agents {
             inboxes = Some(agents::watch(cluster, &self.ids, &self.deliveries, &mut tasks).await?);
         }
+        let client = connect(cluster, "platform").await?.with_batched_appends();
         let chat = EunoeChat {
-            client: connect(cluster, "platform").await?.with_batched_appends(),
+            senders: vec![client.clone()],
+            client,
             ids: Arc::clone(&self.ids),
             people: Arc::clone(&self.people),
         };
@@ -176,12 +183,42 @@ impl Population {
 }
 
 impl LiveChat<'_> {
-    pub(crate) async fn run(&self, rate: f64, length: Duration) -> Result<Step, Failure> {
-        let mut step = self.load.run(rate, length).await?;
+    pub(crate) async fn run(&self, pace: impl Into<Pace>, length: Duration) -> Result<Step, Failure> {
+        let mut step = self.load.run(pace, length).await?;
         let metrics = self.cluster.metrics(["eunoe_block_cache_bytes"]).await;
         let [cached] = metrics.map_err(to_failure)?;
         step.block_cache_mb = cached as f64 / 1e6 / NODES as f64;
         Ok(step)
+    }
+
+    /// Offers a rate from many clients, which together keep at most a second of it in flight. Also returns the longest time
+    /// that the erasures of the second half took to be FENCED.
+    pub(crate) async fn overload(&self, rate: f64, length: Duration) -> Result<(Step, Duration), Failure> {
+        let chat = &self.load.chat;
+        let mut senders = Vec::new();
+        for _ in 0..FLOODING_CLIENTS {
+            senders.push(connect(self.cluster, "platform").await?.with_batched_appends());
+        }
+        let load = Load {
+            chat: Arc::new(EunoeChat {
+                client: chat.client.clone(),
+                senders,
+                ids: Arc::clone(&chat.ids),
+                people: Arc::clone(&chat.people),
+            }),
+            deliveries: Arc::clone(&self.load.deliveries),
+            inboxes: self.load.inboxes.clone(),
+            pids: self.load.pids.clone(),
+        };
+        let (person, _) = chat.people.start(&chat.client, None).await?;
+        let dpo = connect(self.cluster, "dpo").await?;
+        let erasures = async {
+            tokio::time::sleep(length / 2).await;
+            Ok(fences::fence(&dpo, &visitor(person).subject).await?)
+        };
+        let (step, mut times) =
+            tokio::try_join!(load.run(Pace::Limited(rate, rate as usize), length), erasures)?;
+        Ok((step, times.pop().unwrap_or_default()))
     }
 
     /// Runs a rate before and after an epoch, which empties the caches of keys. The erased person has no
@@ -263,8 +300,7 @@ impl People {
 
 impl Chat for EunoeChat {
     async fn send(&self, conversation: usize, seq: u64) -> Result<u64, Failure> {
-        Ok(self
-            .client
+        Ok(self.senders[conversation % self.senders.len()]
             .append(self.people.message(&self.ids[conversation], conversation, seq))
             .await?
             .seq)

@@ -7,6 +7,7 @@ mod comparison;
 mod competition;
 mod eunoe;
 mod groups;
+pub(crate) mod overload;
 mod postgres;
 mod postgres_batches;
 mod postgres_wal;

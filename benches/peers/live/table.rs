@@ -12,6 +12,9 @@ use crate::system::{Failure, NODES};
 /// The label of the runs at which the medians are compared.
 pub(super) const LIGHT: &str = "light load";
 
+/// The label of the runs with as many messages as the system takes.
+pub(super) const SATURATED: &str = "saturated";
+
 /// All runs of one system.
 pub(crate) struct Measured {
     pub(super) name: String,
@@ -40,6 +43,14 @@ impl Measured {
             .iter()
             .filter(|(label, step)| *label == LIGHT && step.fault.is_none());
         light.find_map(|(_, step)| (step.rate as u64 == rate as u64).then_some(step))
+    }
+
+    /// The median of the saturated rates.
+    pub(crate) fn saturated_rate(&self) -> Option<f64> {
+        let steps = self.others.iter().filter(|(label, _)| *label == SATURATED);
+        let mut rates = Vec::from_iter(steps.map(|(_, step)| step.rate));
+        rates.sort_by(f64::total_cmp);
+        rates.get(rates.len().checked_sub(1)? / 2).copied()
     }
 
     /// Every run with its label.
@@ -76,6 +87,7 @@ impl Measured {
         json!({
             "system": self.name,
             "score": self.ramp.score().map(|step| step.rate),
+            "saturated": self.saturated_rate(),
             "obstacle": self.ramp.obstacle,
             "steps": steps.collect::<Value>(),
         })

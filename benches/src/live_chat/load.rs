@@ -22,6 +22,21 @@ const DRAIN_TIMEOUT: Duration = Duration::from_mins(1);
 /// The messages in flight while each conversation gets one.
 const SWEEP_CONCURRENCY: usize = 64;
 
+/// When messages are sent.
+#[derive(Clone, Copy)]
+pub enum Pace {
+    /// At this rate, however slowly the system answers.
+    Fixed(f64),
+    /// At this rate, but a message is skipped while that many lack their ack or a delivery.
+    Limited(f64, usize),
+}
+
+impl From<f64> for Pace {
+    fn from(rate: f64) -> Self {
+        Self::Fixed(rate)
+    }
+}
+
 /// The calls of the load. The system's subscribers report to [`Deliveries`].
 pub trait Chat: Send + Sync + 'static {
     /// Appends the message that should get `seq`. Returns the sequence number that the system gave it.
@@ -35,8 +50,10 @@ pub trait Chat: Send + Sync + 'static {
 /// The figures of one rate.
 #[derive(Clone, Default)]
 pub struct Step {
-    /// Messages per second.
+    /// Messages per second: those that were due, or with a limited pace those that were delivered.
     pub rate: f64,
+    /// The time from the last send until everything was finished.
+    pub drain: Duration,
     /// Messages that reached both subscribers.
     pub delivered: usize,
     /// The median from the scheduled send time to the later delivery.
@@ -84,7 +101,8 @@ pub struct Load<C> {
 
 impl<C: Chat> Load<C> {
     /// Runs one rate and waits for its deliveries. Fails if an earlier rate lost part of the population.
-    pub async fn run(&self, rate: f64, length: Duration) -> Result<Step, Failure> {
+    pub async fn run(&self, pace: impl Into<Pace>, length: Duration) -> Result<Step, Failure> {
+        let pace = pace.into();
         if let Some(loss) = self.deliveries.loss() {
             return Err(loss.into());
         }
@@ -93,10 +111,13 @@ impl<C: Chat> Load<C> {
         let mut calls = JoinSet::new();
         let pages = Arc::default();
         let new_chats = Arc::default();
+        let started = Instant::now();
         let is_overloaded = !self
-            .send_all(rate, length, &mut calls, &pages, &new_chats)
+            .send_all(pace, length, &mut calls, &pages, &new_chats)
             .await?;
+        let sending = started.elapsed();
         self.drain(&mut calls).await?;
+        let whole = started.elapsed();
         let server = total_cpu(&self.pids)?.saturating_sub(before);
         let client = own_cpu().saturating_sub(client_before);
         let mut outcome = self.deliveries.take_outcome();
@@ -105,7 +126,11 @@ impl<C: Chat> Load<C> {
         let each_us = |cpu: Duration| cpu.as_secs_f64() * 1e6 / delivered.max(1) as f64;
         let (lag, inbox_fault) = self.inboxes.as_ref().map(|it| it.take_outcome()).unzip();
         Ok(Step {
-            rate,
+            rate: match pace {
+                Pace::Fixed(rate) => rate,
+                Pace::Limited(..) => delivered as f64 / whole.as_secs_f64(),
+            },
+            drain: whole.saturating_sub(sending),
             inbox_lag_ms: lag.map(ms),
             delivered,
             p50_ms: ms(percentile(&outcome.latencies, 50)),
@@ -156,16 +181,18 @@ impl<C: Chat> Load<C> {
     /// Starts each call when it is due. Returns false if it gave up.
     async fn send_all(
         &self,
-        rate: f64,
+        pace: Pace,
         length: Duration,
         calls: &mut JoinSet<()>,
         pages: &Arc<Times>,
         new_chats: &Arc<Times>,
     ) -> Result<bool, Failure> {
+        let (Pace::Fixed(rate) | Pace::Limited(rate, _)) = pace;
         let messages = (rate * length.as_secs_f64()).ceil() as usize;
         // With such a backlog, over 1% of the messages are late. More would only prolong the recovery.
         let backlog_max = (rate as usize).max(messages / 50);
         let started = Instant::now();
+        let mut sent = 0;
         for number in 0..messages {
             let scheduled = started + Duration::from_secs_f64(number as f64 / rate);
             if scheduled > Instant::now() {
@@ -174,16 +201,19 @@ impl<C: Chat> Load<C> {
             while let Some(done) = calls.try_join_next() {
                 done?;
             }
-            if calls.len().max(self.deliveries.in_flight()) > backlog_max {
-                return Ok(false);
+            let backlog = calls.len().max(self.deliveries.in_flight());
+            match pace {
+                Pace::Fixed(_) if backlog > backlog_max => return Ok(false),
+                Pace::Limited(_, callers) if backlog >= callers => continue,
+                Pace::Fixed(_) | Pace::Limited(..) => sent += 1,
             }
             let Some((conversation, seq)) = self.deliveries.start_message(scheduled) else {
                 return Ok(false);
             };
             self.send(calls, conversation, seq, scheduled);
-            if number % MESSAGES_PER_PAGE == 0 {
+            if sent % MESSAGES_PER_PAGE == 1 {
                 calls.spawn(Arc::clone(pages).add(page(self.shared())));
-            } else if number % MESSAGES_PER_PAGE == MESSAGES_PER_PAGE / 2 {
+            } else if sent % MESSAGES_PER_PAGE == MESSAGES_PER_PAGE / 2 {
                 calls.spawn(Arc::clone(new_chats).add(create(self.shared())));
             }
         }
