@@ -504,6 +504,22 @@ tests:
       - alertname: EunoeDecisionsUnsaved
         eval_time: 6m
 
+  - interval: 1m
+    input_series:
+      - series: 'eunoe_refusals_total{job="eunoe", instance="one", reason="OVERLOADED"}'
+        values: '0+600x10 6000x5'
+    alert_rule_test:
+      - alertname: EunoeOverloaded
+        eval_time: 4m
+      - alertname: EunoeOverloaded
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: one}
+            exp_annotations:
+              summary: "Node one gets more than it can handle, and refuses 10 messages or calls a second."
+      - alertname: EunoeOverloaded
+        eval_time: 15m
+
   - interval: 1h
     input_series:
       - series: 'eunoe_breach_deadline_left_seconds{job="eunoe", instance="one"}'

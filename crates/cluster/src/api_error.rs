@@ -269,7 +269,7 @@ impl From<QueryError> for ApiError {
 impl From<SubmitError> for ApiError {
     fn from(error: SubmitError) -> Self {
         match error {
-            SubmitError::Overloaded => Self::exhausted("OVERLOADED", "too many writes are waiting", 50),
+            SubmitError::Overloaded => Self::exhausted("OVERLOADED", "too many writes are waiting", 100),
             SubmitError::NoLeader => Self::unavailable("NO_LEADER", "no leader accepted the write in time"),
             SubmitError::Unknown => Self::unknown("the write may or may not take effect"),
             SubmitError::Stopped => Self::unavailable("STOPPING", "this node is stopping"),

@@ -335,6 +335,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Rows of group {{ $labels.group }} violate the invariant {{ $labels.invariant }}, which means corruption or a bug. Stop the node and run `eunoed fsck`."
+      - alert: EunoeOverloaded
+        expr: sum by (instance) (rate(eunoe_refusals_total{reason="OVERLOADED"}[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.instance }} gets more than it can handle, and refuses {{ $value | humanize }} messages or calls a second."
       - alert: EunoeErrors
         expr: >
           sum by (instance) (rate(eunoe_call_duration_seconds_count{code=~"INTERNAL|UNKNOWN|DATA_LOSS|UNAVAILABLE"}[5m]))

@@ -226,9 +226,9 @@ impl CallContext {
         self.current_tenant(tenant).await
     }
 
-    /// Like [`Self::start_call`], for a call that must not be lost while the tenant's erasure can be cancelled.
+    /// Like [`Self::start_call`], for a call that must not be lost while the tenant's erasure can be cancelled. It
+    /// takes no quota, because the tenant's other calls must not keep a person's decision out.
     pub async fn start_call_despite_fence(&self, tenant: &TenantId) -> ApiResult<Kid> {
-        self.quota.take(tenant, 1)?;
         self.keys.barrier().await?;
         Ok(self.known_tenant(tenant).await?.key().kid())
     }

@@ -3,16 +3,19 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::Submitted;
 use eunoe_core::data::{self, Rejection};
-use eunoe_types::{ConversationId, TenantId};
+use eunoe_types::{ConversationId, Kid, TenantId};
 use futures::future::{BoxFuture, FutureExt};
 use tokio::sync::SetOnce;
+use tokio::time::{Instant, sleep};
 
 use super::append::EncryptedMessage;
 use super::append::Form;
+use super::service::CAPACITY_TIMEOUT;
 use super::{Ack, ChatService, MessageInput};
 use crate::storage::rejection::{predecessor_refused, rejection_error};
 
@@ -21,6 +24,9 @@ const ATTEMPTS: usize = 16;
 /// Number of conversations per stream whose order is tracked. Beyond that, those whose last message is stored
 /// are dropped.
 const CHAINS: usize = 4_096;
+
+/// How often a stream asks whether an overloaded group takes messages again.
+const ADMISSION_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The outcome of the preceding message: pending, stored or not stored.
 type SharedOutcome = Arc<SetOnce<bool>>;
@@ -68,14 +74,16 @@ enum Submission {
 pub struct Sequencer {
     chat: Arc<ChatService>,
     tenant: TenantId,
+    /// The id of the tenant's key.
+    kid: Kid,
     last: HashMap<ConversationId, Predecessor>,
 }
 
 impl ChatService {
     /// Creates a sequencer for one call on behalf of `tenant`.
     pub async fn sequencer(self: &Arc<Self>, tenant: &TenantId) -> ApiResult<Sequencer> {
-        self.context.known_tenant(tenant).await?;
         Ok(Sequencer {
+            kid: self.context.known_tenant(tenant).await?.key().kid(),
             chat: Arc::clone(self),
             tenant: tenant.clone(),
             last: HashMap::new(),
@@ -84,6 +92,23 @@ impl ChatService {
 }
 
 impl Sequencer {
+    /// Fails if a conversation's group is overloaded. A batch asks for all its messages first, so that none is refused
+    /// for the earlier ones.
+    pub fn admit(&self, conversation: &ConversationId) -> ApiResult<()> {
+        Ok(self.chat.context.groups.admit(conversation, self.kid)?)
+    }
+
+    /// Like [`Self::admit`], but waits for a while. A stream thereby slows its sender down.
+    pub async fn await_admission(&self, conversation: &ConversationId) -> ApiResult<()> {
+        let deadline = Instant::now() + CAPACITY_TIMEOUT;
+        loop {
+            match self.admit(conversation) {
+                Err(_) if Instant::now() < deadline => sleep(ADMISSION_INTERVAL).await,
+                result => return result,
+            }
+        }
+    }
+
     /// Submits the next message and returns a future for its result. Waits only for keys and queue capacity.
     pub async fn append(&mut self, message: MessageInput) -> BoxFuture<'static, ApiResult<Ack>> {
         let conversation = message.conversation;

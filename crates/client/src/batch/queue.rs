@@ -13,15 +13,17 @@ use crate::ClientError;
 /// Calls in flight per node. Few calls make large batches, and several keep a slow one from blocking the
 /// rest.
 const CALLS_MAX: usize = 4;
-const WAITING_BATCHES_MAX: usize = 4;
+/// The most waiting batches that are not full. A message that fits into none of them goes separately.
+const OPEN_BATCHES_MAX: usize = 4;
 const BATCH_MESSAGES_MAX: usize = 128;
 const BATCH_BYTES_MAX: usize = 1024 * 1024;
-pub(super) const WAITING_MESSAGES_MAX: usize = WAITING_BATCHES_MAX * BATCH_MESSAGES_MAX;
+pub(super) const WAITING_MESSAGES_MAX: usize = OPEN_BATCHES_MAX * BATCH_MESSAGES_MAX;
 /// While calls are in flight, the next batch waits until it has this many messages or half as many as those
 /// calls, or is [`LINGER`] old. Without the half, a few callers would never have two calls in flight.
 const ENOUGH_MESSAGES: usize = 32;
 const LINGER: Duration = Duration::from_millis(5);
-/// Longest wait for a free call. After that the messages go separately, so that only the slow ones are slow.
+/// Longest wait for a free call while none ends. After that the messages go separately, so that only the slow ones are
+/// slow. A node that answers is merely busy, and separate calls would cost it more.
 const WAIT_MAX: Duration = Duration::from_millis(250);
 
 /// The ways into the queues that a client and its clones share: first the one for messages without a usable
@@ -89,6 +91,8 @@ pub(super) struct InFlight {
 pub(super) struct Queue {
     batches: VecDeque<Batch>,
     wait_max: Duration,
+    /// When a call last ended.
+    pub(super) last_answer: Instant,
 }
 
 impl Queue {
@@ -96,16 +100,18 @@ impl Queue {
     pub(super) fn new(call_timeout: Duration) -> Self {
         Self {
             batches: VecDeque::new(),
-            wait_max: WAIT_MAX.min(call_timeout / 4),
+            wait_max: call_timeout / 4,
+            last_answer: Instant::now(),
         }
     }
 
     /// Adds a message to the oldest batch that accepts it. If none has space, it goes separately.
     pub(super) fn push(&mut self, entry: Entry) {
+        let is_open = |batch: &&Batch| batch.entries.len() < BATCH_MESSAGES_MAX;
         if let Some(batch) = self.batches.iter_mut().find(|batch| batch.accepts(&entry)) {
             batch.bytes += entry.bytes;
             batch.entries.push(entry);
-        } else if self.batches.len() < WAITING_BATCHES_MAX {
+        } else if self.batches.iter().filter(is_open).count() < OPEN_BATCHES_MAX {
             self.batches.push_back(Batch {
                 since: entry.since,
                 bytes: entry.bytes,
@@ -121,6 +127,7 @@ impl Queue {
         let batch = self.batches.front()?;
         let wait = if sent.calls >= CALLS_MAX {
             self.wait_max
+                .min(self.last_answer.saturating_duration_since(batch.since) + WAIT_MAX)
         } else if batch.entries.len() >= ENOUGH_MESSAGES.min(sent.messages.div_ceil(2)) {
             Duration::ZERO
         } else {
@@ -178,14 +185,18 @@ mod tests {
     }
 
     #[test]
-    fn batches_and_the_queue_are_bounded() {
+    fn batches_and_those_that_are_not_full_are_bounded() {
         let mut queue = queue();
-        for number in 0..WAITING_MESSAGES_MAX {
+        for number in 0..10 * BATCH_MESSAGES_MAX {
             push(&mut queue, &number.to_string(), 1);
         }
-        let verdict = push(&mut queue, "last", 1).try_recv();
+        assert_eq!(sizes(&mut queue, 1), [BATCH_MESSAGES_MAX; 10]);
+        for _ in 0..OPEN_BATCHES_MAX {
+            push(&mut queue, "same", 1);
+        }
+        let verdict = push(&mut queue, "same", 1).try_recv();
         assert!(matches!(verdict, Ok(Verdict::Separate(None))));
-        assert_eq!(sizes(&mut queue, 1), [BATCH_MESSAGES_MAX; WAITING_BATCHES_MAX]);
+        assert_eq!(sizes(&mut queue, 0), [1; OPEN_BATCHES_MAX]);
         for conversation in ["a", "b", "c"] {
             push(&mut queue, conversation, BATCH_BYTES_MAX / 2);
         }
@@ -224,6 +235,9 @@ mod tests {
         assert_eq!(sizes(&mut queue, 1), [1]);
 
         let mut verdict = push(&mut queue, "a", 1);
+        tokio::time::advance(WAIT_MAX).await;
+        queue.last_answer = Instant::now();
+        assert!(queue.take(full(CALLS_MAX)).is_none() && verdict.try_recv().is_err());
         tokio::time::advance(WAIT_MAX).await;
         assert!(queue.take(full(CALLS_MAX)).is_none());
         assert!(matches!(verdict.try_recv(), Ok(Verdict::Separate(None))));

@@ -51,7 +51,7 @@ impl Client {
             since: Instant::now(),
             caller,
         };
-        if self.queue_for(senders, message).try_send(entry).is_err() {
+        if self.queue_for(senders, message).send(entry).await.is_err() {
             return Verdict::Separate(None);
         }
         verdict.await.unwrap_or_else(|_| {

@@ -67,6 +67,15 @@ async fn submit(sequencer: &mut Sequencer, message: Parsed) -> PendingAck {
     }
 }
 
+async fn submit_when_admitted(sequencer: &mut Sequencer, mut parsed: Parsed) -> PendingAck {
+    if let Ok(message) = &parsed
+        && let Err(error) = sequencer.await_admission(&message.conversation).await
+    {
+        parsed = Err((error, Some(message.conversation)));
+    }
+    submit(sequencer, parsed).await
+}
+
 /// Appends a batch. Also returns a leader hint for the first stored message's group, if another node leads
 /// it.
 pub(super) async fn batch(
@@ -80,7 +89,14 @@ pub(super) async fn batch(
         return Err(ApiError::invalid("messages", rule));
     }
     let mut sequencer = chat.sequencer(tenant).await?;
-    let messages = Vec::from_iter(messages.into_iter().map(Some).map(parse));
+    let mut messages = Vec::from_iter(messages.into_iter().map(Some).map(parse));
+    for parsed in &mut messages {
+        if let Ok(message) = parsed
+            && let Err(error) = sequencer.admit(&message.conversation)
+        {
+            *parsed = Err((error, Some(message.conversation)));
+        }
+    }
     chat.create_day_keys(tenant, messages.iter().flatten()).await;
     let mut stored = FuturesOrdered::new();
     for message in messages {
@@ -171,7 +187,7 @@ impl AppendStream {
                     let message = "the stream has too many conversations with rejected messages";
                     return Err(ApiError::exhausted("STREAM_CONVERSATIONS", message, 0));
                 }
-                let mut submitting = pin!(submit(&mut sequencer, parse(request.message)));
+                let mut submitting = pin!(submit_when_admitted(&mut sequencer, parse(request.message)));
                 // A new author may have to wait for a key. Keep acknowledging stored messages in the
                 // meantime.
                 let submitted = loop {

@@ -44,7 +44,8 @@ class Attempts:
         delay = self._delay * random.uniform(1, 2)
         self._delay = min(self._delay * 2, _BACKOFF_MAX)
         if error.retry_after is not None:
-            delay = error.retry_after + min(delay, 2 * _BACKOFF_MIN)
+            # A node that stays overloaded is asked ever less often.
+            delay = error.retry_after + (delay if error.reason == "OVERLOADED" else min(delay, 2 * _BACKOFF_MIN))
         is_safe = idempotent or self.outcome is Outcome.NO_EFFECT
         may_pass = self._retries_refusal() if is_refusal(error) else error.retryable
         if may_pass and is_safe and time.monotonic() + delay < self._until:

@@ -224,10 +224,12 @@ export class Call {
     return count <= REFUSED_RETRIES_MAX && now - Math.min(...this.#refusedAt) < REFUSED_MS_MAX;
   }
 
-  #nextBackoffMs({ retryAfterMs }: EunoeError): number {
+  #nextBackoffMs({ reason, retryAfterMs }: EunoeError): number {
     const delayMs = this.#backoffMs * (1 + Math.random());
     this.#backoffMs = Math.min(2 * this.#backoffMs, BACKOFF_MAX_MS);
-    return retryAfterMs === undefined ? delayMs : retryAfterMs + Math.random() * 2 * BACKOFF_MIN_MS;
+    if (retryAfterMs === undefined) return delayMs;
+    // A node that stays overloaded is asked ever less often.
+    return retryAfterMs + (reason === "OVERLOADED" ? delayMs : Math.random() * 2 * BACKOFF_MIN_MS);
   }
 
   /** Returns early if the call is cancelled, which the next `start` reports. */

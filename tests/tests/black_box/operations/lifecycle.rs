@@ -226,6 +226,13 @@ async fn calls_above_the_quota_are_refused_with_a_retry_delay() {
         refusal.retry, Retry::AfterMs(ms) if ms > 0,
         "{refusal:?}"
     );
+    for name in ["one", "two", "three"] {
+        let erased = impatient
+            .erasures()
+            .request(crate::erasure::subject(name, false))
+            .await;
+        assert_eq!(erased.map(drop).unwrap_err().code, ErrorCode::NotFound);
+    }
     // Other tenants are unaffected, and a client that waits for the retry delay succeeds.
     let other = cluster.client_of(1, "other").await;
     let visitor = input::participant(ParticipantKind::Visitor, "visitor/1");
