@@ -10,7 +10,7 @@ use eunoe_core::control::{self, ArchiveRow, BackupSetKind, Command, ExportRow, G
 use eunoe_types::{Fault, GroupId, TimeMs};
 use tokio::time::{sleep, timeout};
 
-use super::{BARRIER_TIMEOUT, Backups, api_error};
+use super::{BARRIER_TIMEOUT, Backups, api_error, key_export};
 use crate::api_error::{ApiError, ApiResult};
 use crate::node_error::NodeError;
 use crate::telemetry::metrics;
@@ -22,7 +22,8 @@ const RETRY_DELAY: Duration = Duration::from_secs(3);
 /// A longer log is saved as key trees instead.
 const SEGMENT_BYTES_MAX: usize = 32 << 20;
 
-/// Saves the decisions whenever this node leads, or the leader has not. Runs until the node shuts down.
+/// Saves the decisions whenever this node is the first to export, as a leader is, or that node has not. Runs until the
+/// node shuts down.
 pub async fn run(backups: Arc<Backups>) -> Result<(), NodeError> {
     let mut pruned = None;
     // The number of decisions at each of the last two looks, and when this node last saved them for the leader.
@@ -33,7 +34,11 @@ pub async fn run(backups: Arc<Backups>) -> Result<(), NodeError> {
         let row = backups.control().with_view(ArchiveRow::read)??;
         let is_late = counted[0] > row.saved_decisions.max(saved_instead);
         counted = [counted[1], row.decisions];
-        let saved = if backups.control().leadership().is_leader {
+        let leader = backups.control().leadership().leader;
+        let turn = backups
+            .control()
+            .with_view(|view| key_export::turn(view, backups.parts.node, leader))??;
+        let saved = if turn == Some(Duration::ZERO) {
             Box::pin(backups.archive(&mut pruned)).await
         } else {
             pruned = None;

@@ -46,9 +46,18 @@ fn status(awaits_export: bool, with: &[u64], without: &[u64]) -> Value {
     })
 }
 
+/// Returns that part of the status, without the decisions that are about to be saved.
+async fn backups(world: &World) -> Value {
+    let mut backups = world.operate(&["status"]).await["backups"].take();
+    if let Some(fields) = backups.as_object_mut() {
+        fields.retain(|name, _| !name.starts_with("unsaved_"));
+    }
+    backups
+}
+
 async fn until_backups(world: &World, expected: &Value) {
     until_true("the status shows the expected backups", async || {
-        world.operate(&["status"]).await["backups"] == *expected
+        backups(world).await == *expected
     })
     .await;
 }
@@ -62,11 +71,10 @@ async fn nodes_without_a_destination_keep_their_shares_until_an_export_or_until_
     }
     // A follower exports in place of the leader.
     let erasure = erase(&client, subject("anna", true)).await;
+    // It archives too.
+    client.await_backup(Default::default()).await.unwrap();
     until_full_grade(&client, &erasure.id).await;
-    assert_eq!(
-        world.operate(&["status"]).await["backups"],
-        status(false, &[2], &[1, 3])
-    );
+    assert_eq!(backups(&world).await, status(false, &[2], &[1, 3]));
     let refused = world.operate_refused(&["backups", "disable"]).await;
     assert_eq!(refused["reason"], "DESTINATION_CONFIGURED", "{refused}");
 
