@@ -110,8 +110,9 @@ test("nobody but a participant can be the visitor", async () => {
   }
 });
 
-test("an agent who was removed from their own ticket does not get its notes", async () => {
-  const { id } = (await meet("staff/2")).chat;
+test("an agent who was removed from a ticket as its second visitor does not get its notes", async () => {
+  const { id } = (await meet("v/first")).chat;
+  await platform.desk.addParticipant({ conversation: sdk.byId(id), purpose, participant: sdk.visitor("staff/2") });
   await platform.desk.removeParticipant({ conversation: sdk.byId(id), purpose, subject: "staff/2" });
   const error = await failure(platform.conversation({ purpose, id, author: sdk.agent("staff/2") }));
   assert.deepEqual([error.code, error.reason], ["NOT_FOUND", "VISITOR_WITHOUT_ACCESS"]);

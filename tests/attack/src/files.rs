@@ -2,6 +2,7 @@
 //! writes to it.
 
 use std::fs;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use eunoe_core::StateView;
@@ -32,7 +33,11 @@ pub(crate) fn add_dir(evidence: &mut Evidence, dir: &Path, vaults: bool) -> Resu
     for file in files_below(dir, DEPTH_MAX)? {
         // Databases and vaults are opened below, but search their raw bytes too, since anything may have been
         // written there.
-        let bytes = fs::read(&file).map_err(AttackError::input(&file))?;
+        let bytes = match fs::read(&file) {
+            // A running cluster has pruned it since the listing.
+            Err(error) if error.kind() == ErrorKind::NotFound => continue,
+            bytes => bytes.map_err(AttackError::input(&file))?,
+        };
         entries::search(evidence, &bytes);
         series::add(evidence, &file, &bytes)?;
         // A backup set keeps the files of a database directly in the group's directory.

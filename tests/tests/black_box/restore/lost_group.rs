@@ -318,6 +318,7 @@ async fn a_repeated_import_restores_no_redacted_text_of_a_tenant_without_rules()
     let from = set.as_str().unwrap();
     let recover = format!("recover-group 2 --lost 4,5 --accept-data-loss --from {from}");
     operate(&world.cluster, &recover).await;
+    shop.run("policy confirm-restore").await;
 
     let counts = shop.run(&format!("import {file}")).await;
     assert!(counts["conversations"] != 0, "{counts}");

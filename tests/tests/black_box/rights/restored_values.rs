@@ -93,7 +93,7 @@ async fn restoring_older_data_brings_back_no_value_that_was_removed_or_overwritt
                     .iter()
                     .all(|it| it["kind"] != "UPDATE")
         );
-        shop.assert_texts("--ref other", &["REDACTED", "typo"]).await;
+        shop.assert_texts("--ref other", &["REDACTED", "REDACTED"]).await;
         let other = shop.run("conversation show --ref other").await;
         assert_eq!(other["title"].as_str().unwrap_or_default(), "");
         assert_eq!(

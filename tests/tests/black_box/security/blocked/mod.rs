@@ -30,7 +30,15 @@ use states::State;
 const WITHOUT_PERSONAL_DATA: [&str; 3] = ["eunoe.audit.v1", "eunoe.cluster.v1", "eunoe.peer.v1"];
 
 /// The methods that need not succeed unblocked, and why.
-const MAY_FAIL: [(&str, &str); 3] = [
+const MAY_FAIL: [(&str, &str); 5] = [
+    (
+        "AwaitBackup",
+        "it needs a backup destination, and its response is empty",
+    ),
+    (
+        "LeaveOutChanges",
+        "it needs a restore, and names only conversations by their ids",
+    ),
     (
         "SetErasureBrake",
         "only an operator may call it, and it names no person",

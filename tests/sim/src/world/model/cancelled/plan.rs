@@ -90,6 +90,17 @@ impl Plan {
     fn fit_to_target(&mut self, reuses_name: bool) {
         let family = self.family();
         let target = self.target;
+        let linked = self
+            .calls
+            .range(..self.waits_during.start)
+            .filter_map(|(_, (_, op))| {
+                if let Op::Link { visitor, .. } = op {
+                    Some(*visitor)
+                } else {
+                    None
+                }
+            });
+        let linked = Vec::from_iter(linked);
         self.calls.retain(|number, (_, op)| {
             let is_of_family = |people: Vec<Who>| people.iter().any(|who| family.contains(who));
             match target {
@@ -101,6 +112,10 @@ impl Plan {
                 // The new key is another person until the cancellation, so no call on it can depend on what the former
                 // key has, as a consent, a resumption or a link does.
                 Target::Person(_) => {
+                    // A visitor's new key joins as by a link, which shares no completion.
+                    if matches!(op, Op::Complete(who, _) if linked.contains(who) && family.contains(who)) {
+                        return false;
+                    }
                     let carries_over = matches!(
                         op,
                         Op::Write(_)
