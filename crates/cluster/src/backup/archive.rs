@@ -10,10 +10,9 @@ use eunoe_core::control::{self, ArchiveRow, BackupSetKind, Command, ExportRow, G
 use eunoe_types::{Fault, GroupId, TimeMs};
 use tokio::time::{sleep, timeout};
 
-use super::{BARRIER_TIMEOUT, Backups, api_error, key_export};
+use super::{BARRIER_TIMEOUT, Backups, api_error, count_uploaded, key_export};
 use crate::api_error::{ApiError, ApiResult};
 use crate::node_error::NodeError;
-use crate::telemetry::metrics;
 
 /// How often the leader looks for unsaved decisions. It writes at most one segment in this time.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -95,7 +94,7 @@ impl Backups {
             return Ok(());
         };
         if row.unsaved() > 0 {
-            self.save_decisions().await?;
+            self.save_decisions(&genesis, export, row).await?;
         }
         let base = self.base_index(export);
         // An idle cluster has no later segment, and makes no request.
@@ -168,16 +167,18 @@ impl Backups {
                 .put_segment(name, &segment)
                 .await
                 .map_err(api_error)?;
-            metrics::count(&metrics::BACKUP_UPLOADED, bytes, &[]);
+            count_uploaded(bytes);
         }
         Ok(true)
     }
 
-    async fn save_decisions(&self) -> ApiResult<()> {
+    async fn save_decisions(
+        &self,
+        genesis: &GenesisRow,
+        export: ExportRow,
+        row: ArchiveRow,
+    ) -> ApiResult<()> {
         let control = self.control();
-        let Some(Progress { genesis, export, row }) = control.with_view(Progress::read)?? else {
-            return Ok(());
-        };
         let time = self.parts.groups.clock().date_or_own();
         control.read_barrier(BARRIER_TIMEOUT).await?;
         let last = control.applied().unwrap_or_default().index;
@@ -186,10 +187,10 @@ impl Backups {
         self.check_directory_for_export().await?;
         if row.saved_index == 0 {
             // They are from an abandoned restore, whose incarnation had the same number.
-            let removed = self.destination.remove_segments(&genesis, u64::MAX);
+            let removed = self.destination.remove_segments(genesis, u64::MAX);
             removed.await.map_err(api_error)?;
         }
-        if !self.put_excerpt(&genesis, first..=last, time).await? {
+        if !self.put_excerpt(genesis, first..=last, time).await? {
             self.export().await?;
         }
         let record = Command::RecordArchive(RecordArchive {
