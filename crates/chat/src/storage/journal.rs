@@ -52,6 +52,13 @@ impl Entry {
         RecordName::new(Collection::Journal, owner, id)
     }
 
+    /// Returns the start of the names of all entries of its kind about the same message or file.
+    fn prefix(self, owner: Kid) -> RecordName {
+        let mut prefix = self.name(owner);
+        prefix.id.truncate(1 + size_of::<MessageId>());
+        prefix
+    }
+
     /// Decodes an entry from its record's name.
     pub fn parse(name: &RecordName) -> Result<Self, DecodeError> {
         let mut d = Decoder::new(&name.id);
@@ -107,9 +114,7 @@ impl Journal<'_> {
 
     /// Returns the first entry of the same kind about the same message or file.
     pub(crate) fn first_like(self, entry: Entry) -> ApiResult<Option<Entry>> {
-        let mut prefix = entry.name(self.owner);
-        prefix.id.truncate(1 + size_of::<MessageId>());
-        let first = self.records.rows(&prefix, None, 1)?.pop();
+        let first = self.records.rows(&entry.prefix(self.owner), None, 1)?.pop();
         Ok(first
             .map(|(name, _)| Entry::parse(&name))
             .transpose()
@@ -212,9 +217,11 @@ impl Journal<'_> {
     pub fn has_later_edit(self, message: MessageId, edits: u32) -> ApiResult<bool> {
         for entry in [Entry::Rectification(message, edits), Entry::Edit(message, edits)] {
             let after = entry.name(self.owner);
-            let mut prefix = after.clone();
-            prefix.id.truncate(1 + size_of::<MessageId>());
-            if !self.records.rows(&prefix, Some(&after), 1)?.is_empty() {
+            if !self
+                .records
+                .rows(&entry.prefix(self.owner), Some(&after), 1)?
+                .is_empty()
+            {
                 return Ok(true);
             }
         }
