@@ -23,18 +23,18 @@ pub(super) async fn dispatch(client: Client, mut arrivals: mpsc::Receiver<Entry>
     loop {
         let due = queue.due(sent);
         tokio::select! {
-                    biased;
-                    Some(messages) = calls.next() => {
-                        sent.calls -= 1;
-                        sent.messages -= messages;
-        queue.last_answer = Instant::now();
-                    }
-                    arrival = arrivals.recv() => match arrival {
-                        Some(entry) => queue.push(entry),
-                        None => return,
-                    },
-                    () = tokio::time::sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
-                }
+            biased;
+            Some(messages) = calls.next() => {
+                sent.calls -= 1;
+                sent.messages -= messages;
+                queue.last_answer = Instant::now();
+            }
+            arrival = arrivals.recv() => match arrival {
+                Some(entry) => queue.push(entry),
+                None => return,
+            },
+            () = tokio::time::sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
+        }
         if calls.is_empty() {
             // Callers that are ready to run join this batch. Otherwise the first would be sent alone.
             tokio::task::yield_now().await;
