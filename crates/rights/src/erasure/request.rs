@@ -170,7 +170,7 @@ impl ErasureService {
             false => Vec::new(),
         };
         Box::pin(self.note_request(tenant_id, caller, &request.target, target)).await?;
-        if let (ErasureTarget::Subject(reference), 1..) = (&request.target, request.hold_s) {
+        if let ErasureTarget::Subject(reference) = &request.target {
             retry_conflicts(|| keep_reference(&self.context, order.request.tenant, target, reference))
                 .await?;
         }

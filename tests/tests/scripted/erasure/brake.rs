@@ -48,6 +48,24 @@ async fn until_readable(shop: &Tenant<'_>, chat: &str) {
 }
 
 #[test]
+fn a_consent_from_before_a_braked_erasure_covers_a_chat_under_the_reused_name() {
+    run(async |cluster| {
+        let shop = braked_shop(cluster, "--per-hour 1").await;
+        shop.chat("bert").await;
+        erase(&shop, "bert").await;
+        shop.consent("anna").await;
+        let braked = erase(&shop, "anna").await;
+        assert_eq!(braked["braked"], true);
+        shop.chat("anna").await;
+        shop.run(&format!("erasure cancel {}", string(&braked, "request")))
+            .await;
+        shop.append("anna", "marketing", "offer").await;
+        shop.assert_texts("--ref anna --purpose marketing", &["help", "offer"])
+            .await;
+    });
+}
+
+#[test]
 fn one_command_brings_back_all_beyond_the_budget_with_their_consents_and_holds() {
     run(async |cluster| {
         let shop = braked_shop(cluster, "--per-hour 1").await;
