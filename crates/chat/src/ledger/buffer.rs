@@ -304,6 +304,18 @@ impl Ledger {
             .is_none_or(|tally| tally.stored > 0)
     }
 
+    /// Returns the final state of each entry with reads that its record lacks, oldest first. They include those of a flush
+    /// that was cancelled.
+    pub(super) fn unstored(&self) -> Vec<(Key, Tally)> {
+        let state = self.state();
+        let entries = state.entries.0.iter().flatten();
+        let unstored = entries.filter(|(_, tally)| tally.stored < tally.reads);
+        let mut unstored = Vec::from_iter(unstored.map(|(key, tally)| (key.clone(), tally.clone())));
+        unstored.iter_mut().for_each(|(_, tally)| tally.is_open = false);
+        unstored.sort_unstable_by_key(|(_, tally)| tally.suffix);
+        unstored
+    }
+
     /// Starts a flush, and returns the changed entries. [`finish`](Self::finish) must follow.
     pub(super) fn take(&self) -> Vec<(Key, Tally)> {
         let State {

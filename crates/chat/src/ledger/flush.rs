@@ -62,7 +62,7 @@ pub(crate) fn run(ledger: &Arc<AccessLedger>) -> impl Future<Output = Result<(),
 }
 
 /// What becomes of an entry.
-enum Plan {
+pub(super) enum Plan {
     Write(RecordWrite),
     /// Its owner is erased, or is a purpose key and not a person.
     Discard,
@@ -71,7 +71,7 @@ enum Plan {
 }
 
 /// The day key of each tenant, for one flush.
-type DayKeys = BTreeMap<Kid, Option<Kid>>;
+pub(super) type DayKeys = BTreeMap<Kid, Option<Kid>>;
 
 impl AccessLedger {
     /// Stores this node's buffered reads and all counts. What fails stays in the buffer. Do not cancel it unless the node is
@@ -158,7 +158,7 @@ impl AccessLedger {
         failure.map_or(profiled, Err)
     }
 
-    async fn plan(&self, key: &Key, tally: &Tally, days: &mut DayKeys) -> ApiResult<Plan> {
+    pub(super) async fn plan(&self, key: &Key, tally: &Tally, days: &mut DayKeys) -> ApiResult<Plan> {
         let tenant_id = &key.visit.tenant_id;
         let kid = key.visit.reader.tenant;
         let owner = self.context.groups.key_state(&key.owner)?;
@@ -217,7 +217,7 @@ impl AccessLedger {
     }
 
     /// Makes the other nodes that have served reads store them. A node calls this before it stops, because they may have
-    /// no quorum afterwards.
+    /// no quorum afterwards, not even to create the day's key.
     pub async fn flush_peers(&self) -> ApiResult<()> {
         let control = self.context.groups.control();
         let runs = control.with_view(control::open_runs)??;

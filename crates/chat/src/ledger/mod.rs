@@ -5,6 +5,7 @@ pub mod capture;
 mod changes;
 pub mod entry;
 pub mod flush;
+mod last_entries;
 mod list;
 pub mod names;
 pub mod profile;
@@ -16,6 +17,7 @@ use crate::call::CallContext;
 use crate::cipher::Cipher;
 use crate::gate::PolicyGate;
 use buffer::Ledger;
+pub use last_entries::LastEntries;
 pub use run::Flushed;
 
 /// Counts the reads and changes of each person's data, and stores the counts.

@@ -183,15 +183,15 @@ impl AccessLedger {
         }
     }
 
-    /// Refuses further accesses. Returns this process's boot id if it has a run, and has stored all of it.
-    pub async fn finish_run(&self) -> Option<BootId> {
+    /// Refuses further accesses, and returns whether this process has a run.
+    pub(super) async fn end_marks(&self) -> bool {
         let before = std::mem::replace(&mut *self.marker.state.lock().await, State::Closed);
         self.marker.allowed_from.store(u64::MAX, Ordering::Release);
-        (before != State::Unused && self.buffer.pending() == 0).then_some(self.buffer.boot)
+        before != State::Unused
     }
 
     /// Records that a process of this node has stored all of its run.
-    pub async fn close_run(&self, boot: BootId) -> ApiResult<()> {
+    pub(super) async fn propose_close(&self, boot: BootId) -> ApiResult<()> {
         self.propose(LedgerCommand::Close(self.run_of(boot))).await
     }
 }

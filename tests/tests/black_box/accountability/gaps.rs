@@ -3,7 +3,8 @@
 use std::fs;
 use std::time::SystemTime;
 
-use eunoe_client::accountability_types::{LedgerGap, ListAccessesRequest};
+use eunoe_client::accountability_types::{LedgerGap, ListAccessesRequest, ListAccessesResponse};
+use eunoe_client::types::GetAttributesRequest;
 use eunoe_tests::cluster::Cluster;
 use eunoe_tests::wait::until_true;
 use serde_json::Value;
@@ -13,7 +14,7 @@ use crate::common::tenant::Tenant;
 
 const TENANT: &str = "gaps";
 
-async fn gaps(cluster: &Cluster) -> Vec<LedgerGap> {
+async fn accesses(cluster: &Cluster) -> ListAccessesResponse {
     let request = ListAccessesRequest {
         subject: "anna".into(),
         ..Default::default()
@@ -24,7 +25,10 @@ async fn gaps(cluster: &Cluster) -> Vec<LedgerGap> {
         .list_accesses(request)
         .await
         .unwrap()
-        .gaps
+}
+
+async fn gaps(cluster: &Cluster) -> Vec<LedgerGap> {
+    accesses(cluster).await.gaps
 }
 
 async fn report(tenant: &Tenant<'_>, since: prost_types::Timestamp) -> (String, Value) {
@@ -91,4 +95,37 @@ async fn a_crash_is_a_gap_in_listings_exports_and_reports_and_a_clean_stop_is_no
     let exported = |name| fs::read_to_string(cluster.dir().join("gaps-export").join(name)).unwrap();
     assert!(exported("data.jsonl").contains("access_gaps"));
     assert!(exported("index.html").contains("may be missing because of a fault"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_node_of_a_stopping_cluster_loses_no_read() {
+    let mut cluster = Cluster::start().await;
+    cluster.until_newest_version(1).await;
+    let tenant = shop(&cluster, TENANT).await;
+    tenant.run("subject set anna email=anna@nord.example").await;
+    cluster.terminate(2).await;
+    let client = cluster.client_of(1, TENANT).await;
+    let request = GetAttributesRequest {
+        subject: "anna".into(),
+        purpose: "support".into(),
+        ..Default::default()
+    };
+    client.get_attributes(request.clone()).await.unwrap();
+    let mut served = 1;
+    let reading = async {
+        loop {
+            served += u64::from(client.get_attributes(request.clone()).await.is_ok());
+        }
+    };
+    tokio::select! {
+        () = reading => {}
+        () = cluster.terminate(3) => {}
+    }
+    cluster.terminate(1).await;
+    cluster.restart(&[1, 2, 3]).await;
+
+    until_true("no gap is left", async || gaps(&cluster).await.is_empty()).await;
+    let listed = accesses(&cluster).await.accesses;
+    let reads: u64 = listed.iter().map(|access| access.reads).sum();
+    assert!(reads >= served, "{reads} of {served}");
 }
