@@ -76,9 +76,10 @@ pub use erasure::purge::{
     oldest_unpurged_ms, purge_is_due, purge_round, purged_erasures, unpurged_nodes,
 };
 pub use erasure::query::{
-    FencedKey, LeafRow, current_root, destruction_is_due, erasure, erasures_in_progress, erasures_of,
-    expanding, fenced, holder, holders, keys_of_erasure, leaf_rows, missing_holders, newest_tenant,
-    oldest_fence, pending_epoch, pending_root, reinstated, root, roots, shares_root, sweep_is_due,
+    FencedKey, LeafRow, Superseded, current_root, destruction_is_due, erasure, erasures_in_progress,
+    erasures_of, expanding, fenced, holder, holders, keys_of_erasure, leaf_rows, missing_holders,
+    newest_tenant, oldest_fence, pending_epoch, pending_root, reinstated, root, roots, shares_root,
+    superseded, sweep_is_due,
 };
 pub use erasure::row::{EpochRow, ErasureRow, ErasureState, PendingEpoch, PendingRow, ReinstatedRow, Stage};
 pub(crate) use invariant::check_row;

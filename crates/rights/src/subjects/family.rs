@@ -102,9 +102,10 @@ impl Member {
 
     /// Sets whether a deferred erasure restricts a key that was fenced.
     pub(super) fn set_deferred(&mut self, is_deferred: bool) {
-        if is_deferred && !self.stored.erasure_deferred && self.status.restriction.is_none() {
+        if is_deferred && self.stored.restriction.is_some() && self.status.restriction.is_none() {
             // Recipients heard of the lift when it was made, so this restriction is news to them.
             self.stored.restriction = None;
+            self.stored.erasure_deferred = false;
         }
         self.status.erasure_deferred = is_deferred;
     }

@@ -24,7 +24,11 @@ use super::{RightsService, joining};
 use crate::stored::{deferral_of, fence_of, job_name, reference_of, stored_kid};
 
 /// Returns the target of an erasure, and its other keys of people that none of its keys has adopted.
-fn topmost_people(view: &dyn StateView, id: &ErasureId, erasure: &ErasureRow) -> Result<Vec<Kid>, Fault> {
+pub(super) fn topmost_people(
+    view: &dyn StateView,
+    id: &ErasureId,
+    erasure: &ErasureRow,
+) -> Result<Vec<Kid>, Fault> {
     let keys = control::keys_of_erasure(view, id, usize::MAX)?;
     let mut people = vec![erasure.target];
     for kid in keys.iter().filter(|kid| **kid != erasure.target) {
@@ -345,6 +349,10 @@ impl RightsService {
                 .into_iter()
                 .filter(|new| *new != old)
             {
+                if let Some(work) = self.reinstatement(tenant, new)? {
+                    // It has come back too, and must not share an end that its person has replaced.
+                    retry_conflicts(|| self.reconcile_status(tenant_id, tenant, new, &work)).await?;
+                }
                 retry_conflicts(|| self.join(tenant_id, tenant, [old, new], &named)).await?;
             }
         }

@@ -13,6 +13,11 @@ fn the_nodes_agree_with_the_model_of_rights() {
 }
 
 #[test]
+fn the_nodes_agree_with_the_model_on_rare_sequences() {
+    model::check_rare(1, Options::default()).unwrap_or_else(|violation| panic!("{violation}"));
+}
+
+#[test]
 fn a_cancelled_erasure_changes_nothing() {
     for seed in 1..=3 {
         model::cancelled::check(seed, Options::default())

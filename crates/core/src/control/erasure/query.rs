@@ -132,6 +132,29 @@ pub fn keys_of_erasure(view: &dyn StateView, id: &ErasureId, rows_max: usize) ->
     rows.iter().map(|(key, _)| Ok(kid_of(key)?)).collect()
 }
 
+/// An erasure that cannot be cancelled while another is in effect.
+pub struct Superseded {
+    /// The erasure.
+    pub id: ErasureId,
+    /// The other one, or itself if a second caller has joined it.
+    pub by: ErasureId,
+}
+
+/// Returns all such pairs, including those whose other erasure has been cancelled.
+pub fn superseded(view: &dyn StateView) -> Result<Vec<Superseded>, Fault> {
+    let parse = |bytes: &[u8]| {
+        ErasureId::try_from(bytes).map_err(|_| Fault::broken("the id of a superseded erasure is malformed"))
+    };
+    let mut pairs = Vec::new();
+    for (key, others) in prefixed(view, &[table::SUPERSEDED], usize::MAX)? {
+        let id = parse(&key[1..])?;
+        for by in others.chunks(size_of::<ErasureId>()) {
+            pairs.push(Superseded { id, by: parse(by)? });
+        }
+    }
+    Ok(pairs)
+}
+
 /// Returns the most recently reinstated keys.
 pub fn reinstated(view: &dyn StateView) -> Result<ReinstatedRow, Fault> {
     Ok(decoded(view, &ReinstatedRow::key(), ReinstatedRow::decode)?.unwrap_or_default())

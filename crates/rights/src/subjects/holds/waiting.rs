@@ -4,16 +4,18 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use eunoe_chat::call::random_id;
+use eunoe_chat::storage::reach::Reach;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::control::{DeferralStep, ErasureRow, RequestErasure};
+use eunoe_core::control::{self, DeferralStep, ErasureRow, ErasureState, RequestErasure, Superseded};
 use eunoe_proto::rights::{CaseStep, CaseStepKind};
-use eunoe_types::{ErasureId, TenantId, limits};
+use eunoe_types::{ErasureId, KeyKind, Kid, TenantId, limits};
 
 use super::target::HoldTarget;
 use crate::cascade::covered;
 use crate::clearance::Cause;
 use crate::subjects::RightsService;
 use crate::subjects::erasing::Order;
+use crate::subjects::reinstate::topmost_people;
 
 /// How often, and at which interval, a hold looks whether a large cancellation has reached its target.
 const POLLS: usize = 100;
@@ -69,23 +71,58 @@ pub(super) async fn stop_waiting(
     Ok(stopped)
 }
 
-/// Defers those of some erasures that are waiting, and returns their new ids. One may have to wait for the cancellation
-/// of another, so this repeats while it makes progress.
+/// Defers those of some erasures that are waiting, and returns their new ids. One may have to wait for another that
+/// supersedes it, so this defers those too, and repeats while it makes progress.
 pub(super) async fn defer_all(
     rights: &RightsService,
     tenant: &TenantId,
-    erasures: BTreeSet<ErasureId>,
+    mut erasures: BTreeSet<ErasureId>,
 ) -> ApiResult<Vec<ErasureId>> {
+    let superseded = rights.context.groups.control().with_view(control::superseded)??;
+    while let Some(pair) = superseded
+        .iter()
+        .find(|it| erasures.contains(&it.id) && !erasures.contains(&it.by))
+    {
+        erasures.insert(pair.by);
+    }
     let mut deferred = Vec::new();
     loop {
         let before = deferred.len();
         for id in &erasures {
-            deferred.extend(Box::pin(defer_waiting(rights, tenant, *id)).await?);
+            deferred.extend(Box::pin(defer_waiting(rights, tenant, *id, &superseded)).await?);
         }
         if deferred.len() == before {
             return Ok(deferred);
         }
     }
+}
+
+/// Returns the keys that a reference had when its erasure `id` was requested, and that earlier erasures have fenced.
+fn earlier_keys(
+    rights: &RightsService,
+    id: ErasureId,
+    people: &[Kid],
+    superseded: &[Superseded],
+) -> ApiResult<Vec<Kid>> {
+    let groups = &rights.context.groups;
+    let owned = Reach::Owned.of(groups, people)?.all();
+    let mut keys = Vec::new();
+    for pair in superseded.iter().filter(|it| it.by == id) {
+        let row = rights.context.erasure_row(&pair.id)?;
+        let Some(row) =
+            row.filter(|it| it.state == ErasureState::Fenced && it.kind == KeyKind::Subject.tag())
+        else {
+            continue;
+        };
+        let earlier = groups
+            .control()
+            .with_view(|view| topmost_people(view, &pair.id, &row))??;
+        // Otherwise it is the erasure of a linked visitor.
+        if !earlier.iter().any(|kid| owned.contains(kid)) {
+            keys.extend(earlier);
+        }
+    }
+    Ok(keys)
 }
 
 /// Turns a waiting erasure into a deferred one. Returns the new id, unless the erasure has no hold or cannot be cancelled,
@@ -94,6 +131,7 @@ async fn defer_waiting(
     rights: &RightsService,
     tenant: &TenantId,
     id: ErasureId,
+    superseded: &[Superseded],
 ) -> ApiResult<Option<ErasureId>> {
     let groups = &rights.context.groups;
     let can_defer = rights.can_defer()?;
@@ -115,6 +153,8 @@ async fn defer_waiting(
         ..
     } = row;
     let people = rights.prepare_reinstatement(tenant, &id, &row).await?;
+    let mut same_name_keys = [&people[1..], &earlier_keys(rights, id, &people, superseded)?].concat();
+    same_name_keys.truncate(limits::NAME_SLOTS_MAX as usize);
     let request = RequestErasure {
         id: ErasureId(random_id()?),
         target,
@@ -124,12 +164,7 @@ async fn defer_waiting(
         reason,
         urgent,
         hold_s,
-        same_name_keys: people
-            .iter()
-            .skip(1)
-            .take(limits::NAME_SLOTS_MAX as usize)
-            .copied()
-            .collect(),
+        same_name_keys,
         nonce: None,
         time,
     };

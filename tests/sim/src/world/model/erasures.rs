@@ -204,16 +204,10 @@ impl Model {
         let Some(old) = self.erasures.extract_if(.., |it| it.id == id).next() else {
             return;
         };
-        let named = old
-            .named
-            .iter()
-            .copied()
-            .filter(|it| self.people[*it].fence.as_deref() == Some(id))
-            .collect();
+
         self.cancel(id);
         self.erasures.push(Erasure {
             id: new,
-            named,
             stage: Stage::Deferred,
             requester: None,
             later: Vec::new(),

@@ -13,6 +13,7 @@ pub mod mirror;
 pub mod moved;
 mod ops;
 mod people;
+mod rare;
 mod reads;
 mod refusals;
 mod reuse;
@@ -25,6 +26,7 @@ use std::sync::Arc;
 use eunoe_types::TenantId;
 use futures::FutureExt as _;
 use futures::future::join_all;
+use rand::rngs::SmallRng;
 use tokio_util::sync::CancellationToken;
 
 use super::World;
@@ -58,28 +60,45 @@ struct Failure {
 ///
 /// A violation, and a sequence that leads to one and from which no single operation can be deleted.
 pub fn check(seed: u64, options: Options) -> Result<(), String> {
+    check_with(seed, options, |random| {
+        let sequences = (0..SEQUENCES).map(|number| match number % 4 {
+            0 => ops::sequence_with_reuse(random, LENGTH),
+            _ => ops::sequence(random, LENGTH),
+        });
+        sequences.collect()
+    })
+}
+
+/// Runs the sequences that few seeds contain.
+///
+/// # Errors
+///
+/// As for [`check`].
+pub fn check_rare(seed: u64, options: Options) -> Result<(), String> {
+    check_with(seed, options, |_| rare::sequences())
+}
+
+fn check_with(
+    seed: u64,
+    options: Options,
+    sequences: fn(&mut SmallRng) -> Vec<Vec<Step>>,
+) -> Result<(), String> {
     let options = Options {
         wide: false,
         ..options
     };
-    on_own_thread(seed, move || World::new(seed, options).check_model())
+    on_own_thread(seed, move || {
+        let mut world = World::new(seed, options);
+        world.bootstrap();
+        if !world.run_until(BOOTSTRAP_MAX, World::all_serve) {
+            return Err("the realm did not bootstrap".to_owned());
+        }
+        let sequences = sequences(&mut world.random);
+        world.check_sequences(sequences)
+    })
 }
 
 impl World {
-    fn check_model(mut self) -> Result<(), String> {
-        self.bootstrap();
-        if !self.run_until(BOOTSTRAP_MAX, World::all_serve) {
-            return Err("the realm did not bootstrap".to_owned());
-        }
-        let sequences = (0..SEQUENCES)
-            .map(|number| match number % 4 {
-                0 => ops::sequence_with_reuse(&mut self.random, LENGTH),
-                _ => ops::sequence(&mut self.random, LENGTH),
-            })
-            .collect();
-        self.check_sequences(sequences)
-    }
-
     /// Runs sequences, and shortens one that ends with a violation.
     fn check_sequences(&mut self, sequences: Vec<Vec<Step>>) -> Result<(), String> {
         let mut failure = match self.run_batch(sequences)? {

@@ -1,0 +1,89 @@
+//! Sequences that hundreds of seeds may not contain, each with what makes it hard.
+
+use super::ops::By::{Dpo, Person, Platform};
+use super::ops::Op::*;
+use super::ops::Purpose::{Offers, Support};
+use super::ops::Wait::Month;
+use super::ops::{Chat, Op, Purpose, Step, Who};
+
+fn chat(who: Who, purpose: Purpose) -> Op {
+    Write(Chat::of(who, purpose, true))
+}
+
+/// Returns each sequence twice, because random ids order some of the work.
+pub(super) fn sequences() -> Vec<Vec<Step>> {
+    let all: &[&[Step]] = &[
+        // A restriction is lifted under the fence, and a hold then restricts the person again.
+        &[
+            (Platform, chat(0, Support)),
+            (Dpo, Hold(0)),
+            (Person, Restrict(0)),
+            (Person, Erase(0, Month)),
+            (Dpo, Release(0)),
+            (Platform, chat(0, Support)),
+            (Dpo, Lift(0)),
+            (Platform, Hold(0)),
+        ],
+        // Two keys of a visitor's reference come back together, and one has missed the person's consent.
+        &[
+            (Platform, chat(1, Support)),
+            (Person, Object(1, Offers)),
+            (
+                Platform,
+                Link {
+                    visitor: 1,
+                    person: 0,
+                },
+            ),
+            (Person, Erase(0, Month)),
+            (Person, Consent(0)),
+            (Platform, chat(0, Offers)),
+            (Platform, chat(1, Support)),
+            (Platform, Erase(1, Month)),
+        ],
+        // A hold defers two erasures of one reference. The later one still covers the earlier key.
+        &[
+            (Platform, chat(1, Support)),
+            (Dpo, Erase(1, Month)),
+            (Dpo, Consent(1)),
+            (Platform, Erase(1, Month)),
+            (Person, Hold(1)),
+            (Platform, Cancel(1)),
+        ],
+        // Likewise, after a third key.
+        &[
+            (Platform, chat(1, Support)),
+            (Dpo, Erase(1, Month)),
+            (Dpo, Consent(1)),
+            (Platform, Erase(1, Month)),
+            (Dpo, Start(1, false)),
+            (Person, Hold(1)),
+            (Platform, Cancel(1)),
+        ],
+        // Both start after the release, although the earlier one needed a decision.
+        &[
+            (Platform, chat(2, Support)),
+            (Platform, Erase(2, Month)),
+            (Platform, Consent(2)),
+            (Person, Erase(2, Month)),
+            (Platform, Hold(2)),
+            (Platform, Release(0)),
+        ],
+        // A later erasure, which has not fenced the hold's target, keeps the earlier one from being cancelled.
+        &[
+            (Platform, chat(2, Support)),
+            (
+                Dpo,
+                Link {
+                    visitor: 2,
+                    person: 1,
+                },
+            ),
+            (Dpo, Erase(1, Month)),
+            (Person, Consent(1)),
+            (Person, Erase(1, Month)),
+            (Platform, Hold(2)),
+        ],
+    ];
+    all.iter().flat_map(|it| [it.to_vec(), it.to_vec()]).collect()
+}
