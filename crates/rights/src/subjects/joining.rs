@@ -29,10 +29,12 @@ impl Start {
         let is_consent =
             decision.state() == PurposeState::Consented && !permit::is_paused(settings, &decision);
         let is_resumption = decision.state() == PurposeState::Active && entry.has_ended;
-        (is_consent || is_resumption).then(|| Self {
-            decision,
-            time: last_said(entry),
-        })
+        let mut time = last_said(entry);
+        if is_resumption && entry.started_ms > 0 {
+            // The outcome of an objection is a later decision, but no new start.
+            time = time.min(TimeMs(entry.started_ms));
+        }
+        (is_consent || is_resumption).then_some(Self { decision, time })
     }
 
     /// Like [`of`](Self::of), without the time of a consent that came from a linked visitor.

@@ -314,7 +314,10 @@ impl RightsService {
             };
             let own = Reach::Owned.of(groups, &[kid])?.all();
             for visitor in family.members.iter_mut().filter(|it| own.contains(&it.kid)) {
-                joining::follow(visitor, &person, work.fence_leaf, self.context.now());
+                // A key from after the fence may have joined already, and has missed nothing.
+                if (groups.key_state(&visitor.kid)?).is_some_and(|key| key.created_leaf <= work.fence_leaf) {
+                    joining::follow(visitor, &person, work.fence_leaf, self.context.now());
+                }
             }
         }
         Ok(())

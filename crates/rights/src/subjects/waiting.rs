@@ -15,6 +15,7 @@ use eunoe_proto::record::{Job, PurposeStatus, Reinstatement, Status};
 use eunoe_proto::rights::{Case, CaseOutcome, PurposeDecision, PurposeState, Restriction};
 use eunoe_types::{ErrorCode, Fault, Kid, TenantId, TimeMs};
 use prost::Message as _;
+use prost_types::Timestamp;
 
 use super::RightsService;
 use super::family::strictness;
@@ -77,7 +78,12 @@ struct Change {
 }
 
 /// Adds to a queue, and returns the change unless there is none. `is_restricted` is that of the fenced status.
-fn add(work: &mut Reinstatement, queued: Queued<'_>, is_restricted: bool) -> ApiResult<Option<Change>> {
+fn add(
+    work: &mut Reinstatement,
+    queued: Queued<'_>,
+    is_restricted: bool,
+    now: Option<Timestamp>,
+) -> ApiResult<Option<Change>> {
     let mut change = Change::default();
     let status = &mut change.after;
     match queued {
@@ -99,8 +105,21 @@ fn add(work: &mut Reinstatement, queued: Queued<'_>, is_restricted: bool) -> Api
                 true => it == new,
                 false => (&it.purpose, it.state, &it.case_id) == (&new.purpose, new.state, &new.case_id),
             };
-            if decisions_in(work)?.iter().any(is_same) {
-                return Ok(None);
+            let known = decisions_in(work)?;
+            if let Some(first) = known.iter().position(is_same) {
+                if new.imported || !permit::ends(new.state()) {
+                    return Ok(None);
+                }
+                // The last repetition stays too, so that no consent in between is taken for the person's last word.
+                if let Some(previous) = known.iter().rposition(is_same).filter(|at| *at != first) {
+                    work.decisions.remove(previous);
+                }
+                let repeated = PurposeDecision {
+                    time: now,
+                    ..new.clone()
+                };
+                work.decisions.push(repeated.encode_to_vec().into());
+                return Ok(Some(change));
             }
             if work.decisions.len() >= QUEUED_MAX {
                 let message = "the person has made 256 decisions since their erasure started";
@@ -200,7 +219,7 @@ impl RightsService {
             let write = self.job_write(tenant, kid, |job| {
                 let work = reinstatement_of(job, &person.named.tenant_id);
                 work.fence_leaf = work.fence_leaf.min(fence_leaf.unwrap_or(u64::MAX));
-                added = add(work, queued, is_restricted);
+                added = add(work, queued, is_restricted, self.context.now());
             })?;
             let Some(Change { before, after }) = added? else {
                 continue;

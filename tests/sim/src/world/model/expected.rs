@@ -34,19 +34,20 @@ pub(super) struct Word {
     since: Tick,
     /// When they last consented under their own reference.
     own_consent: Tick,
-    /// Whether the purpose has ever ended for them.
-    has_ended: bool,
+    /// When the purpose last started again after an end.
+    resumed: Tick,
 }
 
 impl Word {
     /// Whether this starts the purpose after another key's end. The controller does not overrule the person.
     pub(super) fn replaces(self, end: Self) -> bool {
-        let may_replace = match (self.state, end.state) {
-            (State::Consented, State::Completed | State::Refused) => true,
-            (State::Resumed, State::Completed) => self.has_ended,
+        match (self.state, end.state) {
+            (State::Consented, State::Completed | State::Refused) => {
+                end.since < self.since.max(self.own_consent)
+            }
+            (State::Resumed, State::Completed) => end.since < self.resumed,
             _ => false,
-        };
-        may_replace && end.since < self.since.max(self.own_consent)
+        }
     }
 
     /// Returns it without the time of a consent that came from a linked visitor.
@@ -63,6 +64,7 @@ impl Word {
     pub(super) fn take_over(&mut self, other: Self) {
         self.state = other.state;
         self.since = other.since;
+        self.resumed = other.resumed;
     }
 }
 
@@ -206,6 +208,9 @@ impl Model {
     pub(super) fn change(&mut self, id: Id, purpose: Purpose, state: State) {
         for id in self.family(id) {
             let word = &mut self.people[id].purposes[purpose as usize];
+            if matches!(word.state, State::Completed | State::Refused) {
+                word.resumed = self.now;
+            }
             word.state = state;
             word.since = self.now;
         }
@@ -241,7 +246,6 @@ impl Model {
                 false => self.now,
             };
             word.state = state;
-            word.has_ended = true;
         }
         for message in self.messages.iter_mut().filter(|it| it.chat.purpose == purpose) {
             message.has_label_ended |= family.contains(&message.person);

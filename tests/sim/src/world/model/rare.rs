@@ -2,7 +2,8 @@
 
 use super::ops::By::{Dpo, Person, Platform};
 use super::ops::Op::*;
-use super::ops::Purpose::{Offers, Support};
+use super::ops::Outcome::Withdrawn;
+use super::ops::Purpose::{Offers, Scoring, Support};
 use super::ops::Wait::Month;
 use super::ops::{Chat, Op, Purpose, Step, Who};
 
@@ -83,6 +84,51 @@ pub(super) fn sequences() -> Vec<Vec<Step>> {
             (Person, Consent(1)),
             (Person, Erase(1, Month)),
             (Platform, Hold(2)),
+        ],
+        // A withdrawn objection does not undo a completion under the reused reference.
+        &[
+            (Platform, chat(2, Support)),
+            (Dpo, Complete(2, Scoring)),
+            (Dpo, Resume(2, Scoring)),
+            (Person, Erase(2, Month)),
+            (Person, Object(2, Scoring)),
+            (Person, Consent(2)),
+            (Dpo, Complete(2, Scoring)),
+            (Dpo, Close(0, Withdrawn)),
+            (Person, Cancel(0)),
+        ],
+        // A visitor's two keys come back, and only they follow the person's completion.
+        &[
+            (Platform, chat(1, Support)),
+            (Person, Erase(1, Month)),
+            (Platform, chat(1, Support)),
+            (
+                Person,
+                Link {
+                    visitor: 1,
+                    person: 0,
+                },
+            ),
+            (Platform, Cancel(0)),
+            (Dpo, Erase(1, Month)),
+            (Dpo, Complete(0, Support)),
+            (Dpo, chat(1, Support)),
+        ],
+        // A withdrawal that is repeated under the fence is later than the consent in between.
+        &[
+            (Platform, chat(3, Support)),
+            (
+                Platform,
+                Link {
+                    visitor: 3,
+                    person: 0,
+                },
+            ),
+            (Platform, Erase(0, Month)),
+            (Platform, Withdraw(3)),
+            (Person, Consent(0)),
+            (Dpo, Withdraw(3)),
+            (Dpo, Cancel(0)),
         ],
     ];
     all.iter().flat_map(|it| [it.to_vec(), it.to_vec()]).collect()
