@@ -163,6 +163,19 @@ mod tests {
     }
 
     #[test]
+    fn only_an_overloaded_node_is_asked_ever_less_often() {
+        let eighth_delay = |reason| {
+            let mut attempts = Attempts::within(Duration::from_mins(1));
+            let mut error = node_error(Code::ResourceExhausted, reason, "no_effect");
+            error.retry = Retry::AfterMs(100);
+            let delays = (0..8).map(|_| attempts.backoff_after(&error, Repeat::Safe));
+            Vec::from_iter(delays)[7].unwrap()
+        };
+        assert!(eighth_delay("OVERLOADED") > BACKOFF_MAX);
+        assert!(eighth_delay("EDIT_OVERTAKEN") <= Duration::from_millis(140));
+    }
+
+    #[test]
     fn a_timeout_reports_the_last_node_reason_and_keeps_its_outcome() {
         let no_quorum = node_error(Code::Unavailable, "NO_QUORUM", "no_effect");
         // The first case is a node's response when the caller's deadline has passed.

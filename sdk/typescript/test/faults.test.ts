@@ -134,6 +134,22 @@ test("a refusal is retried if the node names a delay", async (t) => {
   assert.equal((await chat.editMessage({})).edit, 2);
 });
 
+test("an overloaded node is asked ever less often", async (t) => {
+  let calls = 0;
+  const overloaded = refusal(Code.ResourceExhausted, "OVERLOADED");
+  const value = toBinary(RetryInfoSchema, create(RetryInfoSchema, { retryDelay: { nanos: 1_000_000 } }));
+  overloaded.details.push({ type: "google.rpc.RetryInfo", value });
+  const { chat } = await scripted(t, (router) =>
+    router.rpc(method.editMessage, () => {
+      calls += 1;
+      throw overloaded;
+    }),
+  );
+  assert.equal((await failure(chat.editMessage({}, { timeoutMs: 1_000 }))).reason, "OVERLOADED");
+  // The delays start at 20 ms and double, so only five fit.
+  assert.ok(calls <= 6, `${calls} calls`);
+});
+
 test("a tail drops repeats, and resumes after a gap, an early end and a change of policy", async (t) => {
   const streams = [[1, 1, 3], [2], [3], []];
   const starts: unknown[] = [];

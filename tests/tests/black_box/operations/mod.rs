@@ -5,6 +5,7 @@ mod install;
 pub(crate) mod key_servers;
 mod lifecycle;
 mod outages;
+mod overload;
 pub(crate) mod quota;
 mod recommended;
 mod reflection;
