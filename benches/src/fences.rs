@@ -77,14 +77,8 @@ pub async fn run(client: &Client, ids: &[String]) -> Result<Value, Box<dyn Error
 pub async fn fence(client: &Client, subject: &str) -> Result<Vec<Duration>, ClientError> {
     let mut latencies = Vec::with_capacity(FENCES);
     for _ in 0..FENCES {
-        let request = RequestErasureRequest {
-            target: Some(Target::Subject(subject.to_owned())),
-            reason: ErasureReason::SubjectRequest.into(),
-            hold_seconds: HOLD_S,
-            ..RequestErasureRequest::default()
-        };
         let started = Instant::now();
-        let id = client.erasures().request(request).await?.erasure.id;
+        let id = client.erasures().request(held_erasure(subject)).await?.erasure.id;
         latencies.push(started.elapsed());
         while client.erasures().cancel(&id).await?.state() != ErasureState::Cancelled {
             tokio::time::sleep(FENCE_INTERVAL).await;
@@ -93,6 +87,16 @@ pub async fn fence(client: &Client, subject: &str) -> Result<Vec<Duration>, Clie
     }
     latencies.sort_unstable();
     Ok(latencies)
+}
+
+/// Returns the request for an erasure that starts no re-key.
+pub fn held_erasure(subject: &str) -> RequestErasureRequest {
+    RequestErasureRequest {
+        target: Some(Target::Subject(subject.to_owned())),
+        reason: ErasureReason::SubjectRequest.into(),
+        hold_seconds: HOLD_S,
+        ..RequestErasureRequest::default()
+    }
 }
 
 /// Creates a person with a conversation of `messages` messages.

@@ -78,6 +78,7 @@ impl Agent {
             self.receive(&response);
             if response.reload {
                 self.list().await?;
+                self.inboxes.reload(self.number);
             }
         }
         Ok(())

@@ -33,6 +33,8 @@ const AVAILABLE_BYTES_MIN: u64 = 1 << 30;
 
 /// The clients that overload a cluster. One alone has too few messages in flight to be refused.
 const FLOODING_CLIENTS: usize = 16;
+/// The people who are erased during an overload. None is cancelled, because that makes every subscription read again.
+const OVERLOAD_ERASURES: u32 = 5;
 
 /// The stored conversations, which outlast a restart of the cluster.
 pub(crate) struct Population {
@@ -192,7 +194,7 @@ impl LiveChat<'_> {
     }
 
     /// Offers a rate from many clients, which together keep at most a second of it in flight. Also returns the longest time
-    /// that the erasures of the second half took to be FENCED.
+    /// that an erasure took meanwhile to be FENCED.
     pub(crate) async fn overload(&self, rate: f64, length: Duration) -> Result<(Step, Duration), Failure> {
         let chat = &self.load.chat;
         let mut senders = Vec::new();
@@ -210,15 +212,23 @@ impl LiveChat<'_> {
             inboxes: self.load.inboxes.clone(),
             pids: self.load.pids.clone(),
         };
-        let (person, _) = chat.people.start(&chat.client, None).await?;
+        let mut people = Vec::new();
+        for _ in 0..OVERLOAD_ERASURES {
+            people.push(chat.people.start(&chat.client, None).await?.0);
+        }
         let dpo = connect(self.cluster, "dpo").await?;
         let erasures = async {
-            tokio::time::sleep(length / 2).await;
-            Ok(fences::fence(&dpo, &visitor(person).subject).await?)
+            let mut longest = Duration::ZERO;
+            for person in people {
+                tokio::time::sleep(length / (OVERLOAD_ERASURES + 1)).await;
+                let started = Instant::now();
+                let request = fences::held_erasure(&visitor(person).subject);
+                dpo.erasures().request(request).await?;
+                longest = longest.max(started.elapsed());
+            }
+            Ok(longest)
         };
-        let (step, mut times) =
-            tokio::try_join!(load.run(Pace::Limited(rate, rate as usize), length), erasures)?;
-        Ok((step, times.pop().unwrap_or_default()))
+        tokio::try_join!(load.run(Pace::Limited(rate, rate as usize), length), erasures)
     }
 
     /// Runs a rate before and after an epoch, which empties the caches of keys. The erased person has no

@@ -96,6 +96,16 @@ impl Inboxes {
         state.behind -= usize::from(!has_more);
     }
 
+    /// Records that an agent lists their inbox again, which takes the place of all that their watch has not shown.
+    pub fn reload(&self, agent: usize) {
+        let state = &mut *self.lock();
+        let own = state.conversations.iter_mut().skip(agent).step_by(AGENTS);
+        for unshown in own.filter_map(Option::take) {
+            state.lag = state.lag.max(unshown.oldest.elapsed());
+            state.behind -= 1;
+        }
+    }
+
     /// The number of conversations with a message that is not shown yet.
     pub(super) fn behind(&self) -> usize {
         self.lock().behind
@@ -145,6 +155,16 @@ mod tests {
         inboxes.expect(21, 3, Instant::now());
         show(&inboxes, 1, 2, 0);
         assert_eq!(inboxes.behind(), 1);
+    }
+
+    #[test]
+    fn a_reload_ends_one_agents_backlog_and_keeps_its_lag() {
+        let inboxes = Inboxes::new(22);
+        inboxes.expect(21, 2, Instant::now().checked_sub(2 * LAG_MAX).unwrap());
+        inboxes.expect(20, 2, Instant::now());
+        inboxes.reload(1);
+        assert_eq!(inboxes.behind(), 1);
+        assert!(inboxes.take_outcome().1.unwrap().contains("lagged"));
     }
 
     #[test]
