@@ -313,11 +313,16 @@ impl RightsService {
                 continue;
             };
             let own = Reach::Owned.of(groups, &[kid])?.all();
+            let mut has_joined = false;
+            for kid in &own {
+                has_joined |= (groups.key_state(kid)?).is_some_and(|key| key.created_leaf > work.fence_leaf);
+            }
+            if has_joined {
+                // This repeats the work. The link to the newer key, and perhaps to the person, is later than the fence.
+                continue;
+            }
             for visitor in family.members.iter_mut().filter(|it| own.contains(&it.kid)) {
-                // A key from after the fence may have joined already, and has missed nothing.
-                if (groups.key_state(&visitor.kid)?).is_some_and(|key| key.created_leaf <= work.fence_leaf) {
-                    joining::follow(visitor, &person, work.fence_leaf, self.context.now());
-                }
+                joining::follow(visitor, &person, work.fence_leaf, self.context.now());
             }
         }
         Ok(())
@@ -352,7 +357,7 @@ impl RightsService {
                 .into_iter()
                 .filter(|new| *new != old)
             {
-                if let Some(work) = self.reinstatement(tenant, new)? {
+                if let Some(work) = self.reinstatement(tenant, new)?.filter(|_| new != kid) {
                     // It has come back too, and must not share an end that its person has replaced.
                     retry_conflicts(|| self.reconcile_status(tenant_id, tenant, new, &work)).await?;
                 }

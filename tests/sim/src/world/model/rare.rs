@@ -130,6 +130,39 @@ pub(super) fn sequences() -> Vec<Vec<Step>> {
             (Dpo, Withdraw(3)),
             (Dpo, Cancel(0)),
         ],
+        // A visitor whose erasure a second caller has joined comes back only with their person.
+        &[
+            (Platform, chat(2, Support)),
+            (
+                Platform,
+                Link {
+                    visitor: 2,
+                    person: 0,
+                },
+            ),
+            (Dpo, Erase(2, Month)),
+            (Person, Erase(2, Month)),
+            (Person, chat(2, Support)),
+            (Person, Erase(0, Month)),
+            (Dpo, Hold(2)),
+        ],
+        // A person's two keys come back and join a visitor, as after a link, which shares no completion.
+        &[
+            (Platform, chat(2, Support)),
+            (Platform, Erase(2, Month)),
+            (Dpo, chat(2, Support)),
+            (Dpo, Cancel(0)),
+            (Dpo, Erase(2, Month)),
+            (Dpo, Consent(2)),
+            (
+                Dpo,
+                Link {
+                    visitor: 2,
+                    person: 0,
+                },
+            ),
+            (Person, Complete(2, Support)),
+        ],
     ];
     all.iter().flat_map(|it| [it.to_vec(), it.to_vec()]).collect()
 }

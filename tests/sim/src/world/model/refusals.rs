@@ -50,14 +50,7 @@ impl Model {
                 person: known,
             } => self.may_link(person(visitor)?, person(known)?, known),
             Op::Hold(who) => {
-                // A second request makes an erasure forget the later ones.
-                let is_joined = |id: Id| {
-                    let fence = self.people[id].fence.as_ref();
-                    fence
-                        .and_then(|it| self.erasure(it))
-                        .is_some_and(|it| it.is_joined)
-                };
-                let is_lost = |id| self.is_lost(id) && !is_joined(id);
+                let is_lost = |id| self.is_lost(id);
                 is_stored(who).and(refuse_if(self.named(who).into_iter().all(is_lost), "ERASED"))
             }
             Op::Close(_, Outcome::Refused) => self.may_overrule(id, actual),

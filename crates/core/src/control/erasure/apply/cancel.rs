@@ -8,6 +8,7 @@ use eunoe_types::{ErasureId, Fault, Kid, LogPosition, TimeMs, limits};
 use super::fence::may_be_fenced;
 use super::{brake, deferral, epoch};
 use crate::control::erasure::command::CancelErasure;
+use crate::control::erasure::deferral::has_deferrals;
 use crate::control::erasure::lookup::{lineage_is, named_erasure};
 use crate::control::erasure::query::{erasure, newest_tenant, reinstated};
 use crate::control::erasure::row::{
@@ -123,8 +124,9 @@ pub(super) fn supersede(txn: &mut Txn<'_>, id: &ErasureId, by: &ErasureId) -> Re
     let mut all = superseding(txn, id)?;
     for known in &all {
         // One that can no longer be cancelled makes the others irrelevant, which limits the list.
-        let is_final =
-            known == id || erasure(txn, known)?.is_some_and(|row| row.state != ErasureState::Fenced);
+        // A legal hold can still defer a joined one, if nothing else supersedes it.
+        let is_final = (known == id && !has_deferrals(txn)?)
+            || erasure(txn, known)?.is_some_and(|row| row.state != ErasureState::Fenced);
         if known == by || is_final || !Capability::WaitingErasures.is_enabled(txn)? {
             return Ok(());
         }

@@ -8,7 +8,7 @@ use crate::control::erasure::command::{CancelErasure, RequestErasure};
 use crate::control::erasure::deferral::{Deferral, DeferralStep, deferral, has_deferrals};
 use crate::control::erasure::lookup::named_erasure;
 use crate::control::erasure::query::erasure;
-use crate::control::erasure::row::{ErasureRow, ErasureState, superseded_key};
+use crate::control::erasure::row::{ErasureRow, ErasureState};
 use crate::control::fence_event;
 use crate::control::query::key_state;
 use crate::control::reply::{Answer, Rejection, Reply};
@@ -123,7 +123,7 @@ pub(super) fn start(
         txn.put(ErasureRow::key(&id), row.encode());
         txn.delete(Deferral::key(&row.target));
         if joined.is_joined {
-            txn.put(superseded_key(&id), id.0.to_vec());
+            cancel::supersede(txn, &id, &id)?;
         }
     }
     Ok(answer)

@@ -5,6 +5,7 @@ use eunoe_types::{ErasureId, Fault, KeyKind, Kid, RequesterMac, TimeMs};
 
 use super::{brake, cancel};
 use crate::control::erasure::command::{REASON_SUBJECT_REQUEST, RequestErasure};
+use crate::control::erasure::deferral::has_deferrals;
 use crate::control::erasure::query::erasure;
 use crate::control::erasure::row::{ErasureRow, ErasureState, superseded_key};
 use crate::control::query::key_state;
@@ -48,7 +49,10 @@ pub(super) fn join(txn: &mut Txn<'_>, request: &RequestErasure, mut row: Erasure
     };
     row.urgent |= request.urgent;
     // The later request has no erasure of its own, so this one supersedes itself.
-    txn.put(superseded_key(id), id.0.to_vec());
+    match has_deferrals(txn)? {
+        true => cancel::supersede(txn, id, id)?,
+        false => txn.put(superseded_key(id), id.0.to_vec()),
+    }
     brake::shorten_hold(txn, id, row, hold_s)
 }
 
