@@ -23,8 +23,8 @@ const message = {
   purpose: "p",
 };
 
-async function scripted(t: TestContext, routes: (router: ConnectRouter) => void) {
-  return createClient(new Pool([await serve(t, routes)], "acme", resolveTimeouts(), undefined));
+async function scripted(t: TestContext, routes: (router: ConnectRouter) => void, timeouts = resolveTimeouts()) {
+  return createClient(new Pool([await serve(t, routes)], "acme", timeouts, undefined));
 }
 
 function details(reason: string, outcome: string, more: Record<string, string> = {}) {
@@ -139,13 +139,13 @@ test("an overloaded node is asked ever less often", async (t) => {
   const overloaded = refusal(Code.ResourceExhausted, "OVERLOADED");
   const value = toBinary(RetryInfoSchema, create(RetryInfoSchema, { retryDelay: { nanos: 1_000_000 } }));
   overloaded.details.push({ type: "google.rpc.RetryInfo", value });
-  const { chat } = await scripted(t, (router) =>
+  const routes = (router: ConnectRouter) =>
     router.rpc(method.editMessage, () => {
       calls += 1;
       throw overloaded;
-    }),
-  );
-  assert.equal((await failure(chat.editMessage({}, { timeoutMs: 1_000 }))).reason, "OVERLOADED");
+    });
+  const { chat } = await scripted(t, routes, resolveTimeouts({ callMs: 1_000 }));
+  assert.equal((await failure(chat.editMessage({}))).reason, "OVERLOADED");
   // The delays start at 20 ms and double, so only five fit.
   assert.ok(calls <= 6, `${calls} calls`);
 });
