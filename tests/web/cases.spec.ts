@@ -139,20 +139,23 @@ test("a person's page shows who read and exported, and leads to the audit events
 
   await follow(button(page, "Show the audit events about this person"));
   const events = cardRows(page, "Events, oldest first");
+  // Each node stores its events in its own time, so one that has appeared says nothing about an earlier one.
+  const showUntil = (texts: RegExp[]) =>
+    expect(async () => {
+      await follow(button(page, "Show the events"));
+      await expect(events).toHaveText(texts, { timeout: 1_000 });
+    }).toPass({ timeout: 60_000 });
+  const exported = new RegExp(`ExportSubjectdpoAccount ${dana.sub}.*Succeeded`);
   await page.getByLabel("Action").fill("ExportSubject");
   await page.getByLabel("By the account").fill(dana.sub);
-  await expect(async () => {
-    await follow(button(page, "Show the events"));
-    await expect(events).toHaveText([new RegExp(`ExportSubjectdpoAccount ${dana.sub}.*Succeeded`)], { timeout: 1_000 });
-  }).toPass({ timeout: 60_000 });
+  await showUntil([exported]);
   expect(page.url()).toBe(`${office.url}events`);
   await inspect(page, "cases-events");
 
   await page.getByLabel("About the person").fill("");
-  await follow(button(page, "Show the events"));
-  await expect(events).toHaveCount(2);
+  await showUntil([exported, exported]);
   await page.getByLabel("Action").fill("ConfirmIdentity");
-  await follow(button(page, "Show the events"));
+  await showUntil([/ConfirmIdentity/, /ConfirmIdentity/]);
   await follow(link(page, id));
   await expect(page.locator("h1")).toHaveText("Request for access");
 });
