@@ -6,7 +6,7 @@ pub const LOG_DIR: &str = "log";
 pub const STATE_DIR: &str = "state";
 /// The file that has the positions of the scrub.
 pub const SCRUB_FILE: &str = "scrub";
-/// The file that has the boot id of the last process that stored all of its accesses.
+/// Starts the name of each file that has the unstored accesses of a stopped process.
 pub const LEDGER_RUN_FILE: &str = "ledger-run";
 /// The file that has the audit events that are not anchored yet.
 pub const AUDIT_SPOOL_FILE: &str = "audit-spool";

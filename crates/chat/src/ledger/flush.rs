@@ -9,12 +9,15 @@ use eunoe_boxed::boxed;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::node_error::NodeError;
 use eunoe_core::control::{self, KeyState};
-use eunoe_core::record::{Expected, RecordWrite};
+use eunoe_core::record::{RecordName, RecordWrite};
 use eunoe_proto::peer::FlushLedgerRequest;
+use eunoe_proto::record::LedgerEntry;
 use eunoe_types::{Bucket, Fault, GroupId, Kid, NodeId, TenantId};
 use futures::future::{FutureExt as _, join_all};
 use futures::stream::{FuturesUnordered, StreamExt as _};
+use prost::Message as _;
 use tokio::time::Instant;
+use zeroize::Zeroizing;
 
 use super::buffer::{FLUSH_TIMEOUT, HOUR_MS, Key, Tally};
 use super::{AccessLedger, Flushed, entry};
@@ -66,7 +69,7 @@ pub(super) enum Plan {
     Write(RecordWrite),
     /// Its owner is erased, or is a purpose key and not a person.
     Discard,
-    /// Its owner is fenced, and the erasure may be cancelled.
+    /// The day's key cannot be used.
     Postpone,
 }
 
@@ -82,7 +85,7 @@ impl AccessLedger {
             let pending = self.buffer.pending();
             let has_more = self.buffer.close_some();
             self.flush_over(Duration::ZERO).await?;
-            // Entries of fenced owners may leave no space for counts.
+            // Entries of fenced tenants may leave no space for counts.
             if !has_more || (pending > 0 && self.buffer.pending() >= pending) {
                 return Ok(());
             }
@@ -158,35 +161,50 @@ impl AccessLedger {
         failure.map_or(profiled, Err)
     }
 
-    pub(super) async fn plan(&self, key: &Key, tally: &Tally, days: &mut DayKeys) -> ApiResult<Plan> {
-        let tenant_id = &key.visit.tenant_id;
-        let kid = key.visit.reader.tenant;
-        let owner = self.context.groups.key_state(&key.owner)?;
-        let owner = owner.filter(|row| row.parent == Some(kid) || key.owner == kid);
-        match owner.map(|row| row.state) {
-            Some(KeyState::Active) if !self.context.keys.is_fenced(&kid) => {}
-            Some(KeyState::Active | KeyState::Fenced { .. }) => return Ok(Plan::Postpone),
-            Some(KeyState::Erased { .. }) | None => return Ok(Plan::Discard),
-        }
-        if !days.contains_key(&kid) {
-            // If this fails, the tenant's other entries wait for the next flush.
-            days.insert(kid, None);
-            days.insert(kid, Some(Box::pin(self.day_key(tenant_id)).await?));
-        }
-        let Some(day) = days.get(&kid).copied().flatten() else {
+    async fn plan(&self, key: &Key, tally: &Tally, days: &mut DayKeys) -> ApiResult<Plan> {
+        let Some((name, entry)) = self.record(key, tally)? else {
+            return Ok(Plan::Discard);
+        };
+        let tenant = key.visit.reader.tenant;
+        let Some(day) = self.day_key(&key.visit.tenant_id, tenant, days).await? else {
             return Ok(Plan::Postpone);
         };
-        let (name, entry) = entry::record(&*self.context.tenant_despite_move(tenant_id).await?, key, tally);
-        Ok(Plan::Write(self.context.records().put(
-            name,
-            &[kid, day],
-            Expected::Any,
-            &entry,
-        )?))
+        let content = Zeroizing::new(entry.encode_to_vec());
+        let write = self
+            .context
+            .records()
+            .put_access(name, &[tenant, day], &content)?;
+        Ok(Plan::Write(write))
     }
 
-    /// Returns the key with which today's entries of a tenant expire.
-    async fn day_key(&self, tenant_id: &TenantId) -> ApiResult<Kid> {
+    /// Returns an entry's record. `None` if its owner is erased, or is a purpose key and not a person.
+    pub(super) fn record(&self, key: &Key, tally: &Tally) -> ApiResult<Option<(RecordName, LedgerEntry)>> {
+        let kid = key.visit.reader.tenant;
+        let is_kept = self.context.groups.key_state(&key.owner)?.is_some_and(|row| {
+            (row.parent == Some(kid) || key.owner == kid) && !matches!(row.state, KeyState::Erased { .. })
+        });
+        let tenant = self.context.keys.known_tenant(&key.visit.tenant_id)?;
+        Ok(tenant
+            .filter(|_| is_kept)
+            .map(|tenant| entry::record(&tenant, key, tally)))
+    }
+
+    /// Returns the key with which today's entries of a tenant expire. `None` while the tenant is fenced, or if this flush
+    /// has already failed to get it.
+    pub(super) async fn day_key(
+        &self,
+        id: &TenantId,
+        tenant: Kid,
+        days: &mut DayKeys,
+    ) -> ApiResult<Option<Kid>> {
+        if !days.contains_key(&tenant) && !self.context.keys.is_fenced(&tenant) {
+            days.insert(tenant, None);
+            days.insert(tenant, Some(Box::pin(self.find_day_key(id)).await?));
+        }
+        Ok(days.get(&tenant).copied().flatten())
+    }
+
+    async fn find_day_key(&self, tenant_id: &TenantId) -> ApiResult<Kid> {
         let tenant = self.context.tenant_despite_move(tenant_id).await?;
         let (class, newest) = self.context.groups.control().with_view(|view| {
             let class = control::retention_class(view, &tenant.key().kid(), RETENTION_CLASS)?;
@@ -217,7 +235,7 @@ impl AccessLedger {
     }
 
     /// Makes the other nodes that have served reads store them. A node calls this before it stops, because they may have
-    /// no quorum afterwards, not even to create the day's key.
+    /// no quorum afterwards.
     pub async fn flush_peers(&self) -> ApiResult<()> {
         let control = self.context.groups.control();
         let runs = control.with_view(control::open_runs)??;

@@ -2,8 +2,8 @@
 //! meanwhile. No personal value leaves these functions, except the reference for a ticket, and no key is cached.
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::record::{self, Collection, Expected, RecordName, RecordWrite};
-use eunoe_crypto::KeyRefs;
+use eunoe_core::record::{self, Collection, Expected, RecordName, RecordWrite, Sealed};
+use eunoe_crypto::{KeyRefs, SecretBytes};
 use eunoe_proto::record::{Job, Settings, Status};
 use eunoe_types::Kid;
 use zeroize::Zeroizing;
@@ -41,13 +41,48 @@ impl Records<'_> {
         expected: Expected,
         value: &impl TakenUnderFence,
     ) -> ApiResult<RecordWrite> {
-        let tenant = self.keys.newest_despite_fence(name.owner)?;
-        let refs = KeyRefs::new([tenant.ok_or_else(ApiError::erased)?]).map_err(|_| not_encrypted())?;
+        self.encrypt_despite_fence(name, &[], expected, &Zeroizing::new(value.encode_to_vec()))
+    }
+
+    /// Like [`put_encoded`](Self::put_encoded), for an entry of the access ledger. Its read was served before any fence.
+    pub(crate) fn put_access(self, name: RecordName, keys: &[Kid], content: &[u8]) -> ApiResult<RecordWrite> {
+        let is_fenced = keys
+            .iter()
+            .chain([&name.owner])
+            .any(|kid| self.keys.is_fenced(kid));
+        match is_fenced {
+            true => self.encrypt_despite_fence(name, keys, Expected::Any, content),
+            false => self.put_encoded(name, keys, Expected::Any, content),
+        }
+    }
+
+    /// Decrypts what [`put_access`](Self::put_access) has encrypted, to encrypt it anew. `None` if a key is erased.
+    pub(crate) fn open_access(self, name: &RecordName, sealed: &Sealed) -> ApiResult<Option<SecretBytes>> {
+        let key = self.keys.content_key_despite_fence(&sealed.refs)?;
+        key.map(|key| self.plaintext(&key, name, sealed)).transpose()
+    }
+
+    fn encrypt_despite_fence(
+        self,
+        name: RecordName,
+        keys: &[Kid],
+        expected: Expected,
+        content: &[u8],
+    ) -> ApiResult<RecordWrite> {
+        let mut refs = Vec::new();
+        for kid in keys.iter().filter(|kid| **kid != name.owner).chain([&name.owner]) {
+            refs.push(
+                self.keys
+                    .newest_despite_fence(*kid)?
+                    .ok_or_else(ApiError::erased)?,
+            );
+        }
+        let refs = KeyRefs::new(refs).map_err(|_| not_encrypted())?;
         let key = self
             .keys
             .content_key_despite_fence(&refs)?
             .ok_or_else(ApiError::erased)?;
-        self.encrypt_with(&key, refs, name, expected, &Zeroizing::new(value.encode_to_vec()))
+        self.encrypt_with(&key, refs, name, expected, content)
     }
 
     fn open_despite_fence<T: InControl>(self, name: RecordName) -> ApiResult<Option<Opened<T>>> {

@@ -1,7 +1,8 @@
 //! Closes a process's run of the access ledger. When a whole cluster stops, no quorum may be left for that, so a file
 //! has the run and its last entries until the node's next process has stored them.
 
-use std::sync::Arc;
+use std::path::PathBuf;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use eunoe_chat::ledger::{AccessLedger, LastEntries};
@@ -24,7 +25,7 @@ pub(super) async fn finish(shared: &NodeContext, ledger: &AccessLedger) -> Resul
     let flushes = async { tokio::join!(ledger.flush_ledger(), ledger.flush_peers()) };
     // What this does not store is among the last entries.
     let _ = timeout(LAST_FLUSH, flushes).await;
-    let last = match timeout(LAST_FLUSH, ledger.finish_run()).await {
+    let mut last = match timeout(LAST_FLUSH, ledger.finish_run()).await {
         Ok(Ok(Some(last))) => last,
         Ok(Ok(None)) => return Ok(()),
         Ok(Err(_)) | Err(_) => {
@@ -32,10 +33,11 @@ pub(super) async fn finish(shared: &NodeContext, ledger: &AccessLedger) -> Resul
             return Ok(());
         }
     };
-    if let Ok(Ok(())) = timeout(LAST_PROPOSAL, ledger.close_run(&last)).await {
+    if let Ok(Ok(())) = timeout(LAST_PROPOSAL, ledger.close_run(&mut last)).await {
         return Ok(());
     }
-    let path = shared.config.data_dir.join(LEDGER_RUN_FILE);
+    let name = format!("{LEDGER_RUN_FILE}-{}", hex::encode(last.boot.0));
+    let path = shared.config.data_dir.join(name);
     let written = shared.blocking(move || write_durably(&path, &last.encode()));
     if let Err(error) = written.await? {
         tracing::warn!(%error, "the access ledger will report a gap, because its last entries could not be saved");
@@ -43,27 +45,39 @@ pub(super) async fn finish(shared: &NodeContext, ledger: &AccessLedger) -> Resul
     Ok(())
 }
 
-/// Closes the run in the file, and removes the file. It does not keep the services alive.
-pub(super) fn close_earlier(shared: &NodeContext, ledger: &Arc<AccessLedger>, stop: CancellationToken) {
-    let path = shared.config.data_dir.join(LEDGER_RUN_FILE);
-    let ledger = Arc::downgrade(ledger);
-    // Without the file, the run stays a gap.
-    let Some(last) = std::fs::read(&path)
-        .ok()
-        .and_then(|bytes| LastEntries::decode(&bytes).ok())
-    else {
-        return;
-    };
-    let close = async move {
-        while let Some(ledger) = ledger.upgrade() {
-            if ledger.close_run(&last).await.is_ok() {
-                // If the file stays, the next process repeats this.
-                let _ = std::fs::remove_file(&path);
-                return;
-            }
-            drop(ledger);
-            tokio::time::sleep(RETRY_DELAY).await;
+/// Closes the runs that earlier processes have left. It does not keep the services alive.
+pub(super) fn close_earlier(shared: &NodeContext, ledger: &Arc<AccessLedger>, stop: &CancellationToken) {
+    // A run whose file cannot be read stays a gap.
+    for file in std::fs::read_dir(&shared.config.data_dir)
+        .into_iter()
+        .flatten()
+        .flatten()
+    {
+        let path = file.path();
+        if file.file_name().to_string_lossy().starts_with(LEDGER_RUN_FILE)
+            && path.extension().is_none()
+            && let Ok(bytes) = std::fs::read(&path)
+            && let Ok(last) = LastEntries::decode(&bytes)
+        {
+            let closing = close(Arc::downgrade(ledger), last, path);
+            tokio::spawn(stop.clone().run_until_cancelled_owned(closing));
         }
-    };
-    tokio::spawn(stop.run_until_cancelled_owned(close));
+    }
+}
+
+/// Stores a file's entries, and removes it. Whatever stays in the file, the next process stores again.
+async fn close(ledger: Weak<AccessLedger>, mut last: LastEntries, path: PathBuf) {
+    while let Some(ledger) = ledger.upgrade() {
+        let before = last.remaining();
+        if ledger.close_run(&mut last).await.is_ok() {
+            let _ = std::fs::remove_file(&path);
+            return;
+        }
+        drop(ledger);
+        if last.remaining() < before {
+            // The rest may wait for weeks, and a purge does not reach this file.
+            let _ = write_durably(&path, &last.encode());
+        }
+        tokio::time::sleep(RETRY_DELAY).await;
+    }
 }

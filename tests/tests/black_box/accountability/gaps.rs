@@ -9,6 +9,7 @@ use eunoe_tests::cluster::Cluster;
 use eunoe_tests::wait::until_true;
 use serde_json::Value;
 
+use crate::common::scenario::string;
 use crate::common::shop::shop;
 use crate::common::tenant::Tenant;
 
@@ -128,4 +129,58 @@ async fn the_last_node_of_a_stopping_cluster_loses_no_read() {
     let listed = accesses(&cluster).await.accesses;
     let reads: u64 = listed.iter().map(|access| access.reads).sum();
     assert!(reads >= served, "{reads} of {served}");
+}
+
+/// Reads Anna's attributes on the first node, which stores that some seconds later.
+async fn read_anna(cluster: &Cluster) -> Tenant<'_> {
+    cluster.until_newest_version(1).await;
+    let tenant = shop(cluster, TENANT).await;
+    tenant.run("subject set anna email=anna@nord.example").await;
+    accesses(cluster).await;
+    tenant.run("subject get anna --node 1").await;
+    tenant
+}
+
+async fn stop_and_start(cluster: &mut Cluster) {
+    for node in [3, 2, 1] {
+        cluster.terminate(node).await;
+    }
+    cluster.restart(&[1, 2, 3]).await;
+}
+
+async fn assert_read_is_listed_after_cancelling(cluster: &Cluster, erasure: &Value) {
+    let cancel = format!("erasure cancel {} --role dpo", string(erasure, "request"));
+    Tenant::new(cluster, TENANT).run(&cancel).await;
+    until_true("no gap is left", async || gaps(cluster).await.is_empty()).await;
+    let listed = accesses(cluster).await.accesses;
+    assert_eq!(listed.iter().map(|access| access.reads).sum::<u64>(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stop_loses_no_read_of_a_person_who_waits_for_their_erasure() {
+    let mut cluster = Cluster::start().await;
+    let erasure = read_anna(&cluster)
+        .await
+        .run("subject erase anna --hold 86400")
+        .await;
+    stop_and_start(&mut cluster).await;
+    assert_read_is_listed_after_cancelling(&cluster, &erasure).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_stops_lose_no_read_of_a_tenant_that_waits_for_its_erasure() {
+    let mut cluster = Cluster::start().await;
+    let tenant = read_anna(&cluster).await;
+    let mut erasure = Value::Null;
+    for officer in ["eva", "max"] {
+        let token = tenant.token("dpo", officer).await;
+        let erase = format!("tenant erase --request-id all --hold 86400 {token}");
+        erasure = tenant.run(&erase).await;
+    }
+    stop_and_start(&mut cluster).await;
+    // This process has a run to leave too.
+    let other = shop(&cluster, "other").await;
+    other.run("subject set ben email=ben@nord.example --node 1").await;
+    stop_and_start(&mut cluster).await;
+    assert_read_is_listed_after_cancelling(&cluster, &erasure).await;
 }
