@@ -32,7 +32,7 @@ pub fn simulate(environment: Option<Rc<dyn Environment>>) {
     SIMULATED.set(environment);
 }
 
-fn simulated() -> Option<Rc<dyn Environment>> {
+pub(crate) fn simulated() -> Option<Rc<dyn Environment>> {
     SIMULATED.with_borrow(Clone::clone)
 }
 

@@ -10,6 +10,7 @@ use eunoe_chat::storage::journal::Journal;
 use eunoe_chat::storage::reach::{self, PersonKeys, Reach, Standing, Waiting};
 use eunoe_chat::wire::stored_time;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::failpoint;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, DeferralStep, ErasureRow, ErasureState};
 use eunoe_core::record::{Collection, RecordName, RecordWrite};
@@ -206,6 +207,9 @@ impl RightsService {
                 .await?;
             }
             Box::pin(self.reconcile(&tenant_id, tenant, kid, work)).await?;
+            if failpoint::repeats(&kid.0) {
+                Box::pin(self.reconcile(&tenant_id, tenant, kid, work)).await?;
+            }
             // Another cancellation may have replaced the work meanwhile.
             self.change_job(tenant, kid, &|job| {
                 drop(job.reinstatement.take_if(|it| it == work))

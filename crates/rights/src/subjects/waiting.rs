@@ -20,6 +20,7 @@ use prost_types::Timestamp;
 use super::RightsService;
 use super::family::strictness;
 use super::import::is_last_word;
+use super::joining::last_said;
 use super::objection::objection_case;
 use super::reinstate::reinstatement_of;
 use crate::clearance::open_rights::open_cases;
@@ -355,10 +356,17 @@ impl RightsService {
             decision.set_state(PurposeState::ObjectionUpheld);
         }
         family.note_repeated_end(&decision.purpose, stored_time(decision.time));
-        if family
+        // If this repeats the work, the family may have joined a key that has consented since.
+        let mut entries = family.members.iter().filter_map(|it| it.entry(&decision.purpose));
+        let is_replaced = entries.any(|entry| {
+            permit::state(entry) == PurposeState::Consented
+                && entry.log_size > work.fence_leaf
+                && last_said(entry) > stored_time(decision.time)
+        });
+        let is_stricter = family
             .decisions(&decision.purpose)
-            .all(|it| strictness(it) < strictness(&decision))
-        {
+            .all(|it| strictness(it) < strictness(&decision));
+        if is_stricter && !is_replaced {
             if is_objection && decision.case_id.is_empty() {
                 let mut named = subject.clone();
                 named.reference = reference_of(&self.context, &self.ledger, subject.kid()?).await?;

@@ -163,6 +163,19 @@ pub(super) fn sequences() -> Vec<Vec<Step>> {
             ),
             (Person, Complete(2, Support)),
         ],
+        // A reconciliation that is repeated after its join does not apply a withdrawal again.
+        &[
+            (Platform, Consent(0)),
+            (Platform, Consent(1)),
+            (Person, Erase(0, Month)),
+            (Person, Erase(1, Month)),
+            (Person, Withdraw(0)),
+            (Person, Withdraw(1)),
+            (Person, Consent(0)),
+            (Person, Consent(1)),
+            (Platform, chat(0, Offers)),
+            (Platform, chat(1, Offers)),
+        ],
     ];
     all.iter().flat_map(|it| [it.to_vec(), it.to_vec()]).collect()
 }
