@@ -225,6 +225,10 @@ impl ClientError {
         self.reason == "ALREADY_EXPIRED"
     }
 
+    pub(crate) fn is_overloaded(&self) -> bool {
+        self.reason == "OVERLOADED"
+    }
+
     /// Replaces the reason with a diagnosed cause, and prepends `why` to the message.
     pub(crate) fn with_cause(self, reason: &'static str, why: &str) -> Self {
         let message = format!("{why}; {}", self.message);

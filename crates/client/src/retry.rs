@@ -65,7 +65,7 @@ impl Attempts {
         let delay = self.backoff.next()?;
         let delay = match error.retry {
             // A node that stays overloaded is asked ever less often.
-            Retry::AfterMs(ms) if error.reason == "OVERLOADED" => Duration::from_millis(ms) + delay,
+            Retry::AfterMs(ms) if error.is_overloaded() => Duration::from_millis(ms) + delay,
             // Wait at least as long as the server asked. The added jitter stops clients from retrying in
             // lockstep.
             Retry::AfterMs(ms) => Duration::from_millis(ms) + delay.min(BACKOFF_MIN * 2),

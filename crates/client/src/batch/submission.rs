@@ -2,11 +2,13 @@
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::time::Duration;
 
 use eunoe_proto::chat::{Ack, MessageInput};
+use eunoe_types::Outcome;
 use prost::Message as _;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep, timeout};
 
 use super::dispatcher::dispatch;
 use super::queue::{Entry, Senders, Verdict, WAITING_MESSAGES_MAX};
@@ -19,7 +21,8 @@ const MESSAGE_BYTES_MAX: usize = 64 * 1024;
 
 impl Client {
     /// Makes the first attempt of an append in a batch. Breaks with the append's result, or continues with
-    /// the message if it needs a call of its own. `state` then accounts for the attempt.
+    /// the message if it needs a call of its own. `state` then accounts for the attempt. What an overloaded node has refused
+    /// goes into another batch, because separate calls would cost that node more.
     pub(crate) async fn append_in_batch(
         &self,
         senders: &Senders,
@@ -27,16 +30,29 @@ impl Client {
         state: &mut CallState,
     ) -> ControlFlow<Result<Ack, ClientError>, MessageInput> {
         let message = Arc::new(message);
-        match self.wait_for_batch(senders, &message).await {
-            Verdict::Final(result) => return ControlFlow::Break(result),
-            Verdict::Failed(node, error) => match state.backoff_after(node, error, Repeat::Safe) {
-                Ok(backoff) => tokio::time::sleep(backoff).await,
-                Err(error) => return ControlFlow::Break(Err(error)),
-            },
-            Verdict::Separate(Some(error)) => state.earlier = error.outcome,
-            Verdict::Separate(None) => {}
+        let mut verdict = self.wait_for_batch(senders, &message).await;
+        loop {
+            match verdict {
+                Verdict::Final(result) => return ControlFlow::Break(result),
+                Verdict::Failed(node, error) => {
+                    let is_overloaded = error.is_overloaded() && error.outcome == Outcome::NoEffect;
+                    match state.backoff_after(node, error, Repeat::Safe) {
+                        Ok(backoff) => sleep(backoff).await,
+                        Err(error) => return ControlFlow::Break(Err(error)),
+                    }
+                    if is_overloaded {
+                        let left = state.attempts.attempt_time(Duration::MAX);
+                        let again = timeout(left, self.wait_for_batch(senders, &message)).await;
+                        verdict =
+                            again.unwrap_or_else(|_| Verdict::Failed(None, ClientError::attempt_timed_out()));
+                        continue;
+                    }
+                }
+                Verdict::Separate(Some(error)) => state.earlier = error.outcome,
+                Verdict::Separate(None) => {}
+            }
+            return ControlFlow::Continue(Arc::unwrap_or_clone(message));
         }
-        ControlFlow::Continue(Arc::unwrap_or_clone(message))
     }
 
     async fn wait_for_batch(&self, senders: &Senders, message: &Arc<MessageInput>) -> Verdict {

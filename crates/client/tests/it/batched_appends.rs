@@ -92,6 +92,20 @@ async fn a_delay_beyond_the_deadline_ends_the_append() {
 }
 
 #[tokio::test]
+async fn what_an_overloaded_node_has_refused_shares_calls_again() {
+    let (cluster, client) = start().await;
+    let delay = Some(Duration::from_millis(1));
+    let overloaded = status(Code::ResourceExhausted, "OVERLOADED", "no_effect", delay);
+    (0..100).for_each(|_| cluster.state.fault(Fault::Refuse(overloaded.clone())));
+    let ids = Vec::from_iter((0..100).map(|number| format!("00{number}")));
+    let acks = append_to(&client, &Vec::from_iter(ids.iter().map(String::as_str))).await;
+    assert!(acks.iter().all(Result::is_ok));
+    assert_eq!(cluster.state.stored_texts().len(), 100);
+    // Each has its own backoff, but several end in the same millisecond.
+    assert!(calls(&cluster) < 100, "{}", calls(&cluster));
+}
+
+#[tokio::test]
 async fn a_cancelled_append_is_not_sent_and_leaves_the_others_alone() {
     let (cluster, client) = start().await;
     assert!(client.append(message("a", "cancelled")).now_or_never().is_none());
