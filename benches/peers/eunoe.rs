@@ -8,9 +8,10 @@ use std::time::Duration;
 
 use eunoe_benches::cases::{Case, PURPOSE, conversations};
 use eunoe_benches::cluster::{Cluster, reusable_setup};
+use eunoe_benches::live_chat::eunoe::newest;
 use eunoe_benches::measure::Load;
 use eunoe_benches::to_failure;
-use eunoe_client::types::{Message, Order};
+
 use eunoe_client::{Client, MessageQuery, MessageStart, input};
 use eunoe_harness::cluster::Setup;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
@@ -158,19 +159,6 @@ async fn contents(client: &Client, ids: &[String]) -> Result<Vec<Contents>, Fail
         Ok::<_, Failure>(Contents { messages, digest })
     });
     read.buffered(READERS).try_collect().await
-}
-
-/// The newest messages of a conversation, newest first.
-pub(crate) async fn newest(client: &Client, id: &str, count: usize) -> Result<Vec<Message>, Failure> {
-    let query = MessageQuery {
-        conversation: input::by_id(id),
-        purpose: PURPOSE.into(),
-        order: Order::Backward,
-        start: MessageStart::End,
-        page_size: i32::try_from(count)?,
-    };
-    let page = client.list_messages(query).next_page().await?;
-    Ok(page.map(|page| page.messages).unwrap_or_default())
 }
 
 impl System for EunoeVariant<'_> {

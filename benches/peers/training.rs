@@ -6,10 +6,11 @@ use std::time::Duration;
 use eunoe_benches::cluster::Cluster;
 
 use crate::eunoe::{Calls, Eunoe};
-use crate::live::{Population, Subscribers};
 use crate::plan::Plan;
 use crate::report::Report;
 use crate::system::{Failure, Workload};
+use eunoe_benches::live_chat::eunoe::Population;
+use eunoe_benches::live_chat::subscribers::Subscribers;
 
 /// A rate that instrumented nodes sustain on two cores.
 const RATE: f64 = 800.0;

@@ -12,6 +12,8 @@ use eunoe_harness::processes;
 use eunoe_harness::wait::until_true;
 use rustix::process::Signal;
 
+use crate::Failure;
+
 /// Number of nodes in the cluster.
 pub const NODES: usize = 3;
 /// A cluster counts as balanced once nothing has changed for this long.
@@ -202,8 +204,9 @@ impl Cluster {
     }
 
     /// Stops all nodes gracefully, and keeps their data.
-    pub async fn stop(&self) {
+    pub async fn stop(&mut self) {
         self.harness.stop().await;
+        self.pids.clear();
     }
 
     /// Starts the stopped nodes, and waits until all of them serve.
@@ -241,26 +244,26 @@ impl Cluster {
         context
     }
 
-    /// Returns the context of an agent of the benchmarks' tenant, with a token.
-    pub async fn context_of_agent(&self, agent: &str) -> Context {
-        let token = [
-            "token",
-            "--tenant",
-            "bench",
-            "--role",
-            "agent",
-            "--ttl",
-            "3600",
-            "--subject",
-            agent,
-        ];
-        let printed = self.harness.dev(&token).await;
+    /// Returns the context of an agent of the benchmarks' tenant, with a token. It blocks, so that no simulated time passes.
+    pub fn context_of_agent(&self, agent: &str) -> Result<Context, Failure> {
+        let mut command = self.harness.eunoe(&["dev", "--dir"]).into_std();
+        command
+            .arg(&self.dir)
+            .args(["token", "--tenant", "bench", "--role", "agent"]);
+        command.args(["--ttl", "3600", "--subject", agent]);
+        let printed: serde_json::Value = serde_json::from_slice(&command.output()?.stdout)?;
         let mut context = self.context();
         context.certificate = None;
         context.token = printed["token"]
             .as_str()
             .map(|token| Token::Text(token.to_owned()));
-        context
+        Ok(context)
+    }
+
+    /// The files with the nodes' configurations.
+    pub fn configs(&self) -> Vec<PathBuf> {
+        let nodes = self.harness.nodes().into_iter();
+        nodes.map(|node| self.harness.config(node)).collect()
     }
 
     /// A node's process log.

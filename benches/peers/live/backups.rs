@@ -7,10 +7,10 @@ use eunoe_benches::live_chat::load::Step;
 use eunoe_benches::{median, setting, to_failure};
 use eunoe_harness::processes::disk_bytes;
 
-use super::eunoe::Population;
-use super::subscribers::Subscribers;
 use crate::plan::Plan;
 use crate::system::Failure;
+use eunoe_benches::live_chat::eunoe::Population;
+use eunoe_benches::live_chat::subscribers::Subscribers;
 
 const CONVERSATIONS: usize = 30_000;
 const MESSAGES: usize = 1_000_000;

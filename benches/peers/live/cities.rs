@@ -10,14 +10,14 @@ use eunoe_harness::cluster::Setup;
 use serde_json::json;
 
 use super::comparison::{LIGHT_RATES, turn};
-use super::eunoe::Population;
 use super::postgres::Postgres;
-use super::subscribers::Subscribers;
 use super::table::{self, Measured};
 use crate::plan::{Part, Plan};
 use crate::postgres::Links;
 use crate::system::Failure;
 use crate::tls::Certificates;
+use eunoe_benches::live_chat::eunoe::Population;
+use eunoe_benches::live_chat::subscribers::Subscribers;
 
 const ROUND_TRIP: Duration = Duration::from_millis(20);
 /// The rate at which the medians are compared.

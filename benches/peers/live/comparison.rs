@@ -13,14 +13,14 @@ use rustix::process::{Resource, getrlimit, setrlimit};
 use serde_json::json;
 
 use super::competition::{Competition, Sessions};
-use super::eunoe::Population;
 use super::postgres::Postgres;
-use super::subscribers::Subscribers;
 use super::table::{self, Measured};
 use crate::plan::{Part, Plan};
 use crate::postgres::Links;
 use crate::system::Failure;
 use crate::tls::Certificates;
+use eunoe_benches::live_chat::eunoe::Population;
+use eunoe_benches::live_chat::subscribers::Subscribers;
 
 /// The rates at which the medians are compared.
 pub(crate) const LIGHT_RATES: [f64; 2] = [100.0, 400.0];

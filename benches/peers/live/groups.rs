@@ -4,11 +4,11 @@ use eunoe_benches::cluster::Cluster;
 use eunoe_benches::record::Record;
 use eunoe_harness::cluster::Setup;
 
-use super::eunoe::Population;
-use super::subscribers::Subscribers;
 use super::table::{self, Measured};
 use crate::plan::{Part, Plan};
 use crate::system::Failure;
+use eunoe_benches::live_chat::eunoe::Population;
+use eunoe_benches::live_chat::subscribers::Subscribers;
 
 const RATE: f64 = 3_000.0;
 const GROUPS: [usize; 3] = [1, 4, 16];

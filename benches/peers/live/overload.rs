@@ -8,11 +8,11 @@ use eunoe_benches::to_failure;
 use serde_json::json;
 
 use super::comparison::turn;
-use super::eunoe::Population;
-use super::subscribers::Subscribers;
 use super::table::{self, Measured};
 use crate::plan::{Part, Plan};
 use crate::system::Failure;
+use eunoe_benches::live_chat::eunoe::Population;
+use eunoe_benches::live_chat::subscribers::Subscribers;
 
 const LENGTH: Duration = Duration::from_mins(1);
 /// The time in which the cluster must have recovered.

@@ -14,11 +14,11 @@ use eunoe_harness::cluster::Setup;
 use futures::future::try_join_all;
 use tokio::time::{sleep, timeout};
 
-use super::eunoe::Population;
-use super::subscribers::Subscribers;
 use super::table::{self, Measured};
 use crate::plan::Plan;
 use crate::system::Failure;
+use eunoe_benches::live_chat::eunoe::Population;
+use eunoe_benches::live_chat::subscribers::Subscribers;
 
 const MESSAGES: usize = 3_000_000;
 /// Half of it must suffice for opening the subscriptions and warming up.

@@ -7,12 +7,12 @@ use eunoe_benches::cluster::Cluster;
 use eunoe_benches::setting;
 use eunoe_harness::cluster::Setup;
 
-use super::eunoe::Population;
-use super::subscribers::Subscribers;
 use super::table::{self, Measured};
 use super::work::{self, Work};
 use crate::plan::Plan;
 use crate::system::Failure;
+use eunoe_benches::live_chat::eunoe::Population;
+use eunoe_benches::live_chat::subscribers::Subscribers;
 
 /// Few enough to be created within a minute, and too many for a flush of the ledger to merge their reads.
 const CONVERSATIONS: usize = 30_000;

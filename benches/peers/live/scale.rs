@@ -10,10 +10,10 @@ use eunoe_harness::cluster::Setup;
 use eunoe_harness::processes;
 use serde_json::json;
 
-use super::eunoe::Population;
-use super::subscribers::Subscribers;
 use crate::plan::Plan;
 use crate::system::Failure;
+use eunoe_benches::live_chat::eunoe::Population;
+use eunoe_benches::live_chat::subscribers::Subscribers;
 
 /// The numbers of nodes, each with its targets for stored bytes and CPU relative to the first.
 const SIZES: [(u64, f64, f64); 3] = [(3, 1.0, 1.0), (6, 0.6, 0.7), (9, 0.42, 0.55)];

@@ -2,7 +2,9 @@
 //! is repeated, out of order or wrong.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 /// Number of subscribers of a conversation.
 pub const SUBSCRIBERS: usize = 2;

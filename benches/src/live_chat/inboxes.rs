@@ -1,7 +1,9 @@
 //! Follows each message to the inbox of its conversation's agent, and notices a watcher that lags.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::deliveries::text;
 

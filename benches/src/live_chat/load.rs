@@ -1,7 +1,9 @@
 //! Runs the load at one rate. The loop is open: a message is sent when it is due, however slow the system is.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use eunoe_harness::processes::{total_cpu, total_memory_bytes};
 use tokio::task::JoinSet;
@@ -196,7 +198,7 @@ impl<C: Chat> Load<C> {
         for number in 0..messages {
             let scheduled = started + Duration::from_secs_f64(number as f64 / rate);
             if scheduled > Instant::now() {
-                tokio::time::sleep_until(scheduled.into()).await;
+                tokio::time::sleep_until(scheduled).await;
             }
             while let Some(done) = calls.try_join_next() {
                 done?;

@@ -67,24 +67,61 @@ pub async fn run(config: Config) -> Result<(), NodeError> {
     tracing::info!(limits = ?config.limits, "the limits of this node");
     outlive_hangups()?;
     credentials::wait(&config).await;
-    let disk = {
-        let config = config.clone();
-        Blocking::Pool
-            .run(move || Disk::open(&config))
-            .await
-            .map_err(|_| NodeError::Panicked)??
-    };
-    let log = disk.log.clone();
-    let states = Arc::clone(&disk.states);
-    let network = NetworkStack::open(&config)?;
-    let core = Node::new(parts(config, disk, &network))?;
-    let telemetry = Telemetry::start(&core.shared.config, &network.material, &network.directory)?;
-    gauges::observe_all(&core, &log, states);
-    gauges::observe_rounds(core.raft());
-    let _watchdog = watch_disk(log.clone())?;
-    let ended = serve(&core, &network, &log).await;
-    telemetry.shutdown().await;
-    ended
+    OpenNode::open(config).await?.run().await
+}
+
+/// A node whose files are open.
+pub struct OpenNode {
+    core: Node,
+    network: NetworkStack,
+    /// Its Raft log.
+    pub log: SegmentLog,
+    states: Arc<RocksStates>,
+}
+
+impl OpenNode {
+    /// Opens a node's files, and loads its certificates.
+    pub async fn open(config: Config) -> Result<Self, NodeError> {
+        let disk = {
+            let config = config.clone();
+            Blocking::Pool
+                .run(move || Disk::open(&config))
+                .await
+                .map_err(|_| NodeError::Panicked)??
+        };
+        let log = disk.log.clone();
+        let states = Arc::clone(&disk.states);
+        let network = NetworkStack::open(&config)?;
+        let core = Node::new(parts(config, disk, &network))?;
+        Ok(Self {
+            core,
+            network,
+            log,
+            states,
+        })
+    }
+
+    /// Runs it with the process's telemetry and watchdog.
+    pub async fn run(self) -> Result<(), NodeError> {
+        let Self {
+            core,
+            network,
+            log,
+            states,
+        } = self;
+        let telemetry = Telemetry::start(&core.shared.config, &network.material, &network.directory)?;
+        gauges::observe_all(&core, &log, states);
+        gauges::observe_rounds(core.raft());
+        let _watchdog = watch_disk(log.clone())?;
+        let ended = serve(&core, &network, &log).await;
+        telemetry.shutdown().await;
+        ended
+    }
+
+    /// Runs it in the process of another node.
+    pub async fn run_beside_another(self) -> Result<(), NodeError> {
+        serve(&self.core, &self.network, &self.log).await
+    }
 }
 
 /// Starts a node that has other disks and links than those of `eunoed`, such as a simulated one, and serves its

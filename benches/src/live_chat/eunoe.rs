@@ -4,16 +4,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use eunoe_benches::cases::PURPOSE;
-use eunoe_benches::cluster::Cluster;
-use eunoe_benches::consent::{put_policy, start};
-use eunoe_benches::live_chat::deliveries::{Deliveries, SUBSCRIBERS, text};
-use eunoe_benches::live_chat::inboxes::{agent_of, is_answer};
-use eunoe_benches::live_chat::load::{Chat, Load, Pace, Step};
-use eunoe_benches::{erasures, fences, to_failure};
+use super::deliveries::{Deliveries, SUBSCRIBERS, text};
+use super::inboxes::{agent_of, is_answer};
+use super::load::{Chat, Load, Pace, Step};
+use crate::cases::{PAGE, PURPOSE};
+use crate::cluster::{Cluster, NODES};
+use crate::consent::{put_policy, start};
+use crate::{Failure, erasures, fences, to_failure};
 use eunoe_client::desk_types::ListInboxRequest;
-use eunoe_client::types::{ContentState, LegalBasis, MessageInput, Participant, ParticipantKind};
-use eunoe_client::{Client, input};
+use eunoe_client::types::{
+    ContentState, LegalBasis, Message, MessageInput, Order, Participant, ParticipantKind,
+};
+use eunoe_client::{Client, MessageQuery, MessageStart, input};
 use eunoe_harness::processes;
 use futures::stream::{self, StreamExt as _};
 use tokio::sync::{Mutex, mpsc};
@@ -21,8 +23,6 @@ use tokio::task::JoinSet;
 
 use super::agents;
 use super::subscribers::{Subscriber, Subscribers};
-use crate::eunoe::newest;
-use crate::system::{Failure, NODES, PAGE};
 
 /// Conversations or tails that are prepared concurrently.
 const CONCURRENCY: usize = 128;
@@ -37,7 +37,7 @@ const FLOODING_CLIENTS: usize = 16;
 const OVERLOAD_ERASURES: u32 = 5;
 
 /// The stored conversations, which outlast a restart of the cluster.
-pub(crate) struct Population {
+pub struct Population {
     ids: Arc<[String]>,
     people: Arc<People>,
     deliveries: Arc<Deliveries>,
@@ -58,7 +58,7 @@ struct EunoeChat {
 }
 
 /// A cluster with the population and its subscribers.
-pub(crate) struct LiveChat<'a> {
+pub struct LiveChat<'a> {
     cluster: &'a Cluster,
     load: Load<EunoeChat>,
     _subscribers: JoinSet<()>,
@@ -66,16 +66,12 @@ pub(crate) struct LiveChat<'a> {
 
 impl Population {
     /// Stores conversations with `history` messages each.
-    pub(crate) async fn create(
-        cluster: &Cluster,
-        conversations: usize,
-        history: u64,
-    ) -> Result<Self, Failure> {
+    pub async fn create(cluster: &Cluster, conversations: usize, history: u64) -> Result<Self, Failure> {
         Self::store(cluster, conversations, history, false).await
     }
 
     /// Like [`Self::create`], with agents who answer and watch their inboxes.
-    pub(crate) async fn create_with_agents(
+    pub async fn create_with_agents(
         cluster: &Cluster,
         conversations: usize,
         history: u64,
@@ -119,7 +115,7 @@ impl Population {
     }
 
     /// Fails if the cluster cannot hold the subscribers.
-    pub(crate) async fn subscribe<'a>(
+    pub async fn subscribe<'a>(
         &self,
         cluster: &'a Cluster,
         kind: Subscribers,
@@ -185,8 +181,14 @@ impl Population {
 }
 
 impl LiveChat<'_> {
-    pub(crate) async fn run(&self, pace: impl Into<Pace>, length: Duration) -> Result<Step, Failure> {
-        let mut step = self.load.run(pace, length).await?;
+    /// Runs one rate, and calls the nodes for nothing else.
+    pub async fn run_alone(&self, pace: impl Into<Pace>, length: Duration) -> Result<Step, Failure> {
+        self.load.run(pace, length).await
+    }
+
+    /// Runs one rate.
+    pub async fn run(&self, pace: impl Into<Pace>, length: Duration) -> Result<Step, Failure> {
+        let mut step = self.run_alone(pace, length).await?;
         let metrics = self.cluster.metrics(["eunoe_block_cache_bytes"]).await;
         let [cached] = metrics.map_err(to_failure)?;
         step.block_cache_mb = cached as f64 / 1e6 / NODES as f64;
@@ -195,7 +197,7 @@ impl LiveChat<'_> {
 
     /// Offers a rate from many clients, which together keep at most a second of it in flight. Also returns the longest time
     /// that an erasure took meanwhile to be FENCED.
-    pub(crate) async fn overload(&self, rate: f64, length: Duration) -> Result<(Step, Duration), Failure> {
+    pub async fn overload(&self, rate: f64, length: Duration) -> Result<(Step, Duration), Failure> {
         let chat = &self.load.chat;
         let mut senders = Vec::new();
         for _ in 0..FLOODING_CLIENTS {
@@ -233,7 +235,7 @@ impl LiveChat<'_> {
 
     /// Runs a rate before and after an epoch, which empties the caches of keys. The erased person has no
     /// subscribers.
-    pub(crate) async fn around_epoch(&self, rate: f64, length: Duration) -> Result<[Step; 2], Failure> {
+    pub async fn around_epoch(&self, rate: f64, length: Duration) -> Result<[Step; 2], Failure> {
         let before = self.run(rate, length).await?;
         let chat = &self.load.chat;
         let (person, _) = chat.people.start(&chat.client, None).await?;
@@ -241,6 +243,19 @@ impl LiveChat<'_> {
         erased.map_err(to_failure)?;
         Ok([before, self.run(rate, length).await?])
     }
+}
+
+/// The newest messages of a conversation, newest first.
+pub async fn newest(client: &Client, id: &str, count: usize) -> Result<Vec<Message>, Failure> {
+    let query = MessageQuery {
+        conversation: input::by_id(id),
+        purpose: PURPOSE.into(),
+        order: Order::Backward,
+        start: MessageStart::End,
+        page_size: i32::try_from(count)?,
+    };
+    let page = client.list_messages(query).next_page().await?;
+    Ok(page.map(|page| page.messages).unwrap_or_default())
 }
 
 async fn connect(cluster: &Cluster, role: &str) -> Result<Client, Failure> {
@@ -317,7 +332,7 @@ impl Chat for EunoeChat {
     }
 
     async fn page(&self, conversation: usize) -> Result<usize, Failure> {
-        let messages = newest(&self.client, &self.ids[conversation], PAGE).await?;
+        let messages = newest(&self.client, &self.ids[conversation], usize::try_from(PAGE)?).await?;
         Ok(messages
             .iter()
             .filter(|message| message.state() == ContentState::Ok)

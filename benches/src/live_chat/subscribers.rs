@@ -3,17 +3,17 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use eunoe_benches::cases::PURPOSE;
-use eunoe_benches::live_chat::deliveries::Deliveries;
+use super::deliveries::Deliveries;
+use crate::cases::PURPOSE;
 use eunoe_client::types::part;
 use eunoe_client::{Client, ClientError, TailEvent, TailStart, input};
 use tokio::sync::mpsc;
 
-use crate::system::Failure;
+use crate::Failure;
 
 /// How subscribers reach the cluster.
 #[derive(Clone, Copy)]
-pub(crate) enum Subscribers {
+pub enum Subscribers {
     /// Each feed has one subscriber of every conversation.
     Feeds,
     /// Each has a connection and a tail.

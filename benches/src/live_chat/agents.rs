@@ -3,15 +3,15 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use eunoe_benches::cases::PURPOSE;
-use eunoe_benches::cluster::Cluster;
-use eunoe_benches::live_chat::deliveries::Deliveries;
-use eunoe_benches::live_chat::inboxes::{AGENTS, Inboxes, Shown};
+use super::deliveries::Deliveries;
+use super::inboxes::{AGENTS, Inboxes, Shown};
+use crate::cases::PURPOSE;
+use crate::cluster::Cluster;
 use eunoe_client::desk_types::{InboxFilter, ListInboxRequest, WatchInboxResponse};
 use eunoe_client::{Client, ClientError};
 use tokio::task::JoinSet;
 
-use crate::system::Failure;
+use crate::Failure;
 
 pub(super) fn name(agent: usize) -> String {
     format!("agent/{agent}")
@@ -37,7 +37,7 @@ pub(super) async fn watch(
     for number in 0..AGENTS {
         let agent = Agent {
             number,
-            client: Client::connect(cluster.context_of_agent(&name(number)).await).await?,
+            client: Client::connect(cluster.context_of_agent(&name(number))?).await?,
             numbers: Arc::clone(&numbers),
             inboxes: Arc::clone(&inboxes),
         };
