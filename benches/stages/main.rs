@@ -7,7 +7,8 @@ extern crate eunoe_store as _;
 mod profile;
 mod turns;
 
-use std::path::Path;
+use std::io::Write as _;
+
 use std::process::Command;
 use std::time::Duration;
 
@@ -47,7 +48,7 @@ const fn stage(name: &'static str, limit: u32, functions: &'static [&'static str
     }
 }
 
-const STAGES: [Stage; 9] = [
+const STAGES: [Stage; 10] = [
     stage("`apply`", 1_000, &["StateMachine>::apply_batch"]),
     stage(
         "Inbox watches",
@@ -97,6 +98,7 @@ const STAGES: [Stage; 9] = [
             "segment::writer::",
         ],
     ),
+    stage("The scrub", 1_000, &["Pass>::step"]),
     stage("gRPC, TLS and the rest", 1_000, &[]),
 ];
 
@@ -104,16 +106,21 @@ fn main() -> Result<(), Failure> {
     if valgrind::running_on_valgrind() > 0 {
         return run_live_chat();
     }
-    let output = Path::new(env!("CARGO_TARGET_TMPDIR")).join("stages.callgrind");
+    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
+    let output = dir.path().join("callgrind");
     let mut valgrind = Command::new("valgrind");
     valgrind.args(CALLGRIND.split_whitespace());
     valgrind.arg(format!("--callgrind-out-file={}", output.display()));
     // A sync in memory takes no time.
     valgrind.arg(std::env::current_exe()?).env("TMPDIR", "/dev/shm");
-    if !valgrind.status()?.success() {
+    let run = valgrind.output()?;
+    if !run.status.success() {
+        std::io::stderr().write_all(&run.stderr)?;
         return Err("the live chat has failed".into());
     }
-    let text = std::fs::read_to_string(output.with_added_extension("1"))?;
+    let dump = output.with_added_extension("1");
+    let text = std::fs::read_to_string(&dump)?;
+    std::fs::rename(dump, dir.path().with_file_name("stages.callgrind"))?;
     let stage_of = |function: &str| {
         let has = |stage: &Stage| stage.functions.iter().any(|it| function.contains(it));
         STAGES.iter().position(has)
@@ -135,7 +142,7 @@ fn run_live_chat() -> Result<(), Failure> {
         cluster.stop().await;
         Ok::<_, Failure>((cluster, population))
     })?;
-    eprintln!("populated");
+
     let mut turns = Turns::start(&cluster.configs())?;
     let chat = turns.run(population.subscribe(&cluster, Subscribers::Feeds))?;
     turns.run(chat.run_alone(RATE, WARM_UP))?;
@@ -144,17 +151,17 @@ fn run_live_chat() -> Result<(), Failure> {
         Ok(())
     })?;
     turns.run(chat.run_alone(RATE, LENGTH))?;
-    eprintln!("warm");
+
     callgrind::start_instrumentation();
     let step = turns.run(chat.run_alone(RATE, LENGTH))?;
     callgrind::dump_stats();
     callgrind::stop_instrumentation();
-    eprintln!("p50 {} drain {:?}", step.p50_ms, step.drain);
-    if !step.passes() {
-        return Err(step
-            .fault
-            .unwrap_or_else(|| "the messages were late".to_owned())
-            .into());
+
+    if let Some(fault) = step
+        .fault
+        .or(step.is_overloaded.then(|| "the messages were late".to_owned()))
+    {
+        return Err(fault.into());
     }
     drop(chat);
     drop(cluster);

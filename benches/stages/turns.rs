@@ -4,6 +4,7 @@
 use std::cell::Cell;
 use std::path::PathBuf;
 use std::rc::Rc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use eunoe_benches::Failure;
@@ -21,8 +22,11 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
 use valgrind_requests::callgrind;
 
-/// The simulated time of a turn. A message then takes about as long as on two busy cores.
+/// The simulated time of a node's turn.
 const TURN: Duration = Duration::from_millis(2);
+/// The nodes' turns for each of the clients'. The calls then arrive in bursts, as they do on busy cores, and chance hardly
+/// changes what shares a round.
+const TURNS_IN_A_ROW: u32 = 8;
 
 struct Clock {
     start: TimeMs,
@@ -46,22 +50,17 @@ impl Environment for Clock {
 struct Node {
     runtime: Runtime,
     serving: LocalBoxFuture<'static, Result<(), NodeError>>,
-    log: SegmentLog,
 }
 
-impl Node {
-    fn take_turn(&mut self) -> Result<(), Failure> {
-        if let Some(ended) = run_for_a_turn(&self.runtime, &mut self.serving) {
-            return Err(format!("a node has stopped: {ended:?}").into());
-        }
-        // The log has its own thread. What it writes takes one turn too.
-        callgrind::toggle_collect();
-        while self.log.stats().stalled_us > 0 {
-            std::thread::sleep(Duration::from_micros(20));
-        }
-        callgrind::toggle_collect();
-        Ok(())
+/// The log has its own thread. What it writes must be finished within the turn.
+fn await_writes(log: &SegmentLog) {
+    callgrind::toggle_collect();
+    let mut was_writing = false;
+    // Once more after the last write, because its callers are told afterwards.
+    while std::mem::replace(&mut was_writing, log.stats().stalled_us > 0) || was_writing {
+        std::thread::sleep(Duration::from_micros(200));
     }
+    callgrind::toggle_collect();
 }
 
 pub(crate) struct Turns {
@@ -81,24 +80,24 @@ impl Turns {
         eunoe_raft::seed_elections(1);
         let mut nodes = Vec::new();
         for path in configs {
-            let runtime = paused_runtime()?;
+            let log = Arc::new(OnceLock::new());
+            let awaited = Arc::clone(&log);
+            let runtime = paused_runtime()
+                .on_thread_park(move || awaited.get().into_iter().for_each(await_writes))
+                .build()?;
             let config = Config::load(path)?;
             if nodes.is_empty() {
                 telemetry::init(&config.log)?;
             }
             let node = runtime.block_on(OpenNode::open(config))?;
-            let log = node.log.clone();
+            log.get_or_init(|| node.log.clone());
             let serving = match nodes.is_empty() {
                 true => node.run().boxed_local(),
                 false => node.run_beside_another().boxed_local(),
             };
-            nodes.push(Node {
-                runtime,
-                serving,
-                log,
-            });
+            nodes.push(Node { runtime, serving });
         }
-        let clients = paused_runtime()?;
+        let clients = paused_runtime().build()?;
         Ok(Self {
             clock,
             nodes,
@@ -111,25 +110,30 @@ impl Turns {
         let mut work = Box::pin(work);
         loop {
             callgrind::toggle_collect();
-            let result = run_for_a_turn(&self.clients, &mut work);
+            let result = run_for(TURNS_IN_A_ROW * TURN, &self.clients, &mut work);
             callgrind::toggle_collect();
             if let Some(result) = result {
                 return result;
             }
-            self.nodes.iter_mut().try_for_each(Node::take_turn)?;
-            self.clock.elapsed.update(|elapsed| elapsed + TURN);
+            for _ in 0..TURNS_IN_A_ROW {
+                for node in &mut self.nodes {
+                    if let Some(ended) = run_for(TURN, &node.runtime, &mut node.serving) {
+                        return Err(format!("a node has stopped: {ended:?}").into());
+                    }
+                }
+                self.clock.elapsed.update(|elapsed| elapsed + TURN);
+            }
         }
     }
 }
 
-fn paused_runtime() -> std::io::Result<Runtime> {
-    Builder::new_current_thread()
-        .enable_all()
-        .start_paused(true)
-        .build()
+fn paused_runtime() -> Builder {
+    let mut builder = Builder::new_current_thread();
+    builder.enable_all().start_paused(true);
+    builder
 }
 
 /// A paused clock advances only once every task waits.
-fn run_for_a_turn<F: Future + Unpin>(runtime: &Runtime, future: &mut F) -> Option<F::Output> {
-    runtime.block_on(async { timeout(TURN, future).await.ok() })
+fn run_for<F: Future + Unpin>(time: Duration, runtime: &Runtime, future: &mut F) -> Option<F::Output> {
+    runtime.block_on(async { timeout(time, future).await.ok() })
 }
