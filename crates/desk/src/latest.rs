@@ -170,6 +170,9 @@ impl DeskService {
         let mut is_counting = true;
         let mut sought = 0;
         for rows in BATCHES {
+            if next == Seq(0) || sought == SOUGHT_MAX || (!is_counting && preview.is_some()) {
+                break;
+            }
             let query = OlderMessages {
                 id: *id,
                 viewer: read.viewer(),
@@ -193,9 +196,6 @@ impl DeskService {
                 }
             }
             sought += messages.len();
-            if next == Seq(0) || sought == SOUGHT_MAX || (!is_counting && preview.is_some()) {
-                break;
-            }
         }
         Ok(Latest { preview, unread })
     }
@@ -223,9 +223,15 @@ impl DeskService {
             message.seq,
             access.reading,
         )?;
-        let text = texts(message).find(|text| !text.trim().is_empty());
+        let text = texts(message)
+            .find(|text| !text.trim().is_empty())
+            .unwrap_or_default();
+        let end = text
+            .char_indices()
+            .nth(PREVIEW_CHARS)
+            .map_or(text.len(), |(at, _)| at);
         Ok(Preview {
-            text: text.unwrap_or_default().chars().take(PREVIEW_CHARS).collect(),
+            text: text[..end].to_owned(),
             author: message.author.clone(),
             is_private: message.is_private,
         })

@@ -78,6 +78,8 @@ pub(crate) struct Reporter {
     sent: BTreeMap<ConversationId, Sent>,
     /// `sent` holds only for these.
     reader_keys: ReaderKeys,
+    /// The control group's last entry before they were read.
+    resolved_at: Option<u64>,
 }
 
 /// The keys of an agent and of those linked to them.
@@ -95,6 +97,7 @@ impl Reporter {
             dropped: HashSet::new(),
             sent: BTreeMap::new(),
             reader_keys: ReaderKeys::default(),
+            resolved_at: None,
         }
     }
 
@@ -103,43 +106,41 @@ impl Reporter {
         self.sent.clear();
     }
 
-    /// Returns the keys of the person without whom no conversation is reported, if there is one. Pass the control group's
-    /// barrier after reading the changes, or a new key may be missing.
-    pub(crate) async fn required_staff(
-        &self,
+    /// Returns the keys of the person without whom no conversation is reported, if there is one. It forgets the reader's
+    /// places if their keys in use or their waiting ones have changed. Pass the control group's barrier after reading the
+    /// changes, or a new key may be missing.
+    pub(crate) async fn start_response(
+        &mut self,
         desk: &DeskService,
         inbox: &Inbox,
     ) -> ApiResult<Option<Vec<Kid>>> {
+        let tenant = desk.context.known_tenant(&inbox.tenant_id).await?;
         let name = match &inbox.reader {
             Reader::Participant(name) | Reader::Visitor(name) => name,
             Reader::Tenant if self.wants_updates && !inbox.filter.assignee.is_empty() => {
-                &inbox.filter.assignee
+                let keys = desk
+                    .gate
+                    .resolve(&tenant, &inbox.filter.assignee, Reach::Named)?
+                    .all();
+                // The conversations of an erased assignee are still to be removed.
+                return Ok(Some(keys).filter(|keys| !keys.is_empty()));
             }
             Reader::Tenant => return Ok(None),
         };
-        let tenant = desk.context.known_tenant(&inbox.tenant_id).await?;
-        let keys = desk.gate.resolve(&tenant, name, Reach::Named)?.all();
-        // The conversations of an erased assignee are still to be removed.
-        Ok(Some(keys).filter(|keys| !keys.is_empty() || inbox.reader != Reader::Tenant))
-    }
-
-    /// Forgets the reader's places if their keys in use or their waiting ones have changed. Call it after the barrier of
-    /// each response, before the first change.
-    pub(crate) async fn check_reader(&mut self, desk: &DeskService, inbox: &Inbox) -> ApiResult<()> {
-        let (Reader::Participant(name) | Reader::Visitor(name)) = &inbox.reader else {
-            return Ok(());
-        };
-        let tenant = desk.context.known_tenant(&inbox.tenant_id).await?;
-        let keys = desk.gate.resolve(&tenant, name, Reach::Linked)?;
-        let keys = ReaderKeys {
-            all: keys.all(),
-            waiting: keys.waiting().to_vec(),
-        };
-        if keys != self.reader_keys {
-            self.reader_keys = keys;
-            self.forget_all();
+        let control_index = Some(desk.context.control_index());
+        if self.resolved_at != control_index {
+            let keys = desk.gate.resolve(&tenant, name, Reach::Linked)?;
+            let keys = ReaderKeys {
+                all: keys.all(),
+                waiting: keys.waiting().to_vec(),
+            };
+            if keys != self.reader_keys {
+                self.reader_keys = keys;
+                self.forget_all();
+            }
+            self.resolved_at = control_index;
         }
-        Ok(())
+        Ok(Some(self.reader_keys.all.clone()))
     }
 
     /// Adds a change to a response.

@@ -258,7 +258,7 @@ impl Watch {
         }
         let tenant = self.own.feed.tenant;
         let erasures = remote_erasures(desk, tenant)?;
-        let staff = reporter.required_staff(desk, inbox).await?;
+        let staff = reporter.start_response(desk, inbox).await?;
         let mut rest = round.changes.range((
             progress.after.map_or(Bound::Unbounded, Bound::Excluded),
             Bound::Unbounded,
@@ -269,9 +269,6 @@ impl Watch {
             && changes.entries.len() < BATCH
         {
             if may_concern(change, staff.as_deref()) && !was_reported(desk, &self.reported, id, change) {
-                if examined == 0 {
-                    reporter.check_reader(desk, inbox).await?;
-                }
                 reporter.report(desk, inbox, id, change, &mut changes).await?;
                 self.turns.note_examined();
                 examined += 1;

@@ -1,7 +1,6 @@
 //! The set of fenced keys. A key is in it as soon as this node applies the fence, regardless of what caches
 //! still hold.
 
-use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{PoisonError, RwLock};
 
@@ -9,6 +8,7 @@ use eunoe_core::StateView;
 use eunoe_core::control::{self, FencedKey};
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{Fault, Kid};
+use foldhash::HashMap;
 
 /// Number of fenced keys to read per batch.
 const PAGE: usize = 1_024;

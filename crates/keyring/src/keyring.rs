@@ -7,6 +7,7 @@ use eunoe_core::StateView;
 use eunoe_core::control::{self, EpochRow};
 use eunoe_crypto::{KeyArena, RootKey};
 use eunoe_search::SearchIndex;
+use eunoe_types::Kid;
 
 use crate::held::HeldKeys;
 use crate::in_flight::InFlight;
@@ -93,6 +94,14 @@ impl Keyring {
             return Err(KeyringError::LeaseOver);
         }
         Ok(unsealed)
+    }
+
+    /// Whether a key is fenced, regardless of the lease. A sealed keyring knows of no fence.
+    pub fn is_fenced(&self, kid: &Kid) -> bool {
+        self.read()
+            .unsealed
+            .as_ref()
+            .is_some_and(|keys| keys.is_fenced(kid))
     }
 
     /// Whether the keyring holds a root, regardless of the lease.

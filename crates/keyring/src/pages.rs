@@ -1,12 +1,12 @@
 //! Page keys of the key trees, unwrapped from the root down on first use and cached in the arena.
 
-use std::collections::HashMap;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use eunoe_core::StateView;
 use eunoe_core::control::{self, PageName};
 use eunoe_crypto::{ARITY, ChildKeys, KeyArena, Levels, LockedKey, PageId, PageKeys, RootKey};
 use eunoe_types::{Fault, Realm};
+use foldhash::HashMap;
 
 use crate::KeyringError;
 use crate::error::undecryptable;

@@ -37,9 +37,9 @@ pub struct Encoder {
 }
 
 impl Encoder {
-    /// Creates an empty encoder.
+    /// Creates an empty encoder, with room for most keys, rows and tokens.
     pub fn new() -> Self {
-        Self::default()
+        Self::with_capacity(64)
     }
 
     /// Creates an empty encoder with `capacity` bytes preallocated.

@@ -1,6 +1,7 @@
 //! Identifiers. Random 16-byte ids are opaque; ids that can be linked to a person are never printed.
 
 use std::fmt;
+use std::sync::Arc;
 
 /// A node of the cluster. Never reused: a replaced machine gets a new id.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -80,8 +81,8 @@ macro_rules! printed_as_hex {
                 // Every returned message contains two ids, so a formatter call per byte would be measurably
                 // slow.
                 let mut digits = [0; 32];
-                for (pair, byte) in digits.chunks_exact_mut(2).zip(self.0) {
-                    pair.copy_from_slice(&[HEX[usize::from(byte >> 4)], HEX[usize::from(byte & 15)]]);
+                for (pair, byte) in digits.as_chunks_mut().0.iter_mut().zip(self.0) {
+                    *pair = [HEX[usize::from(byte >> 4)], HEX[usize::from(byte & 15)]];
                 }
                 f.write_str(std::str::from_utf8(&digits).map_err(|_| fmt::Error)?)
             }
@@ -181,7 +182,7 @@ never_printed!(RequesterMac);
 /// The controller on whose behalf messages are kept: 1 to 64 of `a-z`, `0-9`, `-`, starting with a letter or
 /// digit.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct TenantId(Box<str>);
+pub struct TenantId(Arc<str>);
 
 /// The error for an invalid tenant name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

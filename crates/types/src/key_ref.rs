@@ -149,10 +149,7 @@ impl KeyRefs {
 
     /// Decodes a list, which must be in canonical order.
     pub fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
-        let count = d.count(Self::MAX)?;
-        let refs = (0..count)
-            .map(|_| KeyRef::decode(d))
-            .collect::<Result<Vec<_>, _>>()?;
+        let refs = d.list(Self::MAX, KeyRef::decode)?;
         if !refs.is_sorted() {
             return Err(DecodeError::Range);
         }

@@ -202,7 +202,7 @@ impl CallContext {
     }
 
     /// Returns the control group's applied index on this node.
-    pub(crate) fn control_index(&self) -> u64 {
+    pub fn control_index(&self) -> u64 {
         let applied: Option<LogPosition> = self.groups.control().applied();
         applied.map_or(0, |at| at.index)
     }

@@ -64,6 +64,17 @@ impl PolicyGate {
         purpose: &str,
         involvement: Involvement,
     ) -> ApiResult<()> {
+        self.permitted_status(rules, kid, purpose, involvement).map(drop)
+    }
+
+    /// Like [`permit`](Self::permit), and returns the person's status.
+    fn permitted_status(
+        &self,
+        rules: &Rules,
+        kid: Option<Kid>,
+        purpose: &str,
+        involvement: Involvement,
+    ) -> ApiResult<Option<Arc<CachedStatus>>> {
         let status = kid.map_or(Ok(None), |kid| self.status(rules, kid))?;
         let verdict = rules.permit(status.as_ref().map(|cached| &cached.status), purpose, involvement);
         if verdict == Err(Refusal::ConsentRequired)
@@ -71,9 +82,10 @@ impl PolicyGate {
             && self.context.keys.key(kid)?.is_none()
         {
             // The consent was erased with the person, and so was the data.
-            return Ok(());
+            return Ok(status);
         }
-        Ok(verdict?)
+        verdict?;
+        Ok(status)
     }
 
     /// Checks a purpose for a conversation as a whole.
@@ -97,8 +109,7 @@ impl PolicyGate {
         person: Kid,
         purpose: &str,
     ) -> ApiResult<()> {
-        self.permit(rules, Some(person), purpose, Involvement::Owner)?;
-        if let Some(known) = self.status(rules, person)?
+        if let Some(known) = self.permitted_status(rules, Some(person), purpose, Involvement::Owner)?
             && cached.purposes.iter().any(|listed| listed == purpose)
             && has_ended(
                 &self.context.groups,

@@ -1,13 +1,14 @@
 //! The reads that a node has served and the changes that it has proposed, counted in memory until they are
 //! stored. It holds key ids and no reference.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use eunoe_core::placement::Country;
 use eunoe_proto::record::ChangeKind;
 use eunoe_types::{BootId, ConversationId, Kid, Role, TenantId, TimeMs};
+use foldhash::HashMap;
 use quick_cache::sync::Cache;
 use tokio::sync::{Notify, watch};
 
@@ -103,7 +104,7 @@ struct Entries(Vec<HashMap<Key, Tally>>);
 
 impl Default for Entries {
     fn default() -> Self {
-        Self(vec![HashMap::new(); 256])
+        Self(vec![HashMap::default(); 256])
     }
 }
 

@@ -1,7 +1,6 @@
 //! Ordering within a call: either messages of one conversation are stored in the given order, or the later
 //! ones are rejected.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +8,7 @@ use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::Submitted;
 use eunoe_core::data::{self, Rejection};
 use eunoe_types::{ConversationId, Kid, TenantId};
+use foldhash::HashMap;
 use futures::future::{BoxFuture, FutureExt};
 use tokio::sync::SetOnce;
 use tokio::time::{Instant, sleep};
@@ -86,7 +86,7 @@ impl ChatService {
             kid: self.context.known_tenant(tenant).await?.key().kid(),
             chat: Arc::clone(self),
             tenant: tenant.clone(),
-            last: HashMap::new(),
+            last: HashMap::default(),
         })
     }
 }

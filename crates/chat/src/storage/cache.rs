@@ -2,7 +2,7 @@
 //! and the numbers of participants and key sets. All cached data is committed and immutable, and none of it
 //! is plaintext content.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
@@ -14,6 +14,7 @@ use eunoe_core::data::{
 use eunoe_crypto::KeyRefs;
 use eunoe_keyring::{ScanCache, Tenant};
 use eunoe_types::{ConversationId, Kid, RetentionClass, Seq, TimeMs};
+use foldhash::HashMap;
 
 use super::naming::ConversationName;
 use super::recent_rows::RecentRows;

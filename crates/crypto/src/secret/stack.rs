@@ -1,9 +1,8 @@
 //! Stack wiping. Moving a key copies it, and does not wipe the old location.
 
 use std::cell::Cell;
-use std::hint::black_box;
 
-use zeroize::Zeroize as _;
+use zeroize::zeroize_stack;
 
 /// More stack than any function in this crate that moves keys uses.
 const DEPTH_BYTES: usize = 16 * 1024;
@@ -38,22 +37,14 @@ impl Wiper {
 impl Drop for Wiper {
     fn drop(&mut self) {
         CALLER_WIPES.set(false);
-        wipe();
+        zeroize_stack::<DEPTH_BYTES>();
     }
 }
 
-/// Runs `work` in its own frame below the caller's, which is where [`wipe`] will have its frame.
+/// Runs `work` in its own frame below the caller's, which is where the wipe will have its frame.
 #[inline(never)]
 fn in_own_frame<T>(work: impl FnOnce() -> T) -> T {
     work()
-}
-
-#[inline(never)]
-fn wipe() {
-    // Use `u64` instead of bytes, because each element is a separate write that the compiler must not merge.
-    let mut scratch = [0u64; DEPTH_BYTES / size_of::<u64>()];
-    scratch.zeroize();
-    black_box(&scratch);
 }
 
 #[cfg(test)]

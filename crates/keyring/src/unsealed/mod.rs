@@ -4,7 +4,6 @@ mod names;
 mod search;
 mod tenant;
 
-use std::collections::HashMap;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 
@@ -16,6 +15,7 @@ use eunoe_crypto::{
 };
 use eunoe_search::SearchIndex;
 use eunoe_types::{ConversationId, Fault, KeyRef, Kid, Realm, TenantId};
+use foldhash::HashMap;
 use quick_cache::sync::Cache;
 
 use crate::error::undecryptable;

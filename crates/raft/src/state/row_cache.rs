@@ -4,12 +4,12 @@
 //! entry has the row's newest value, and the number of the commit since which it has had it. A view uses only entries
 //! that are not newer than itself, so it shows one state.
 
-use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use eunoe_core::{Changes, Row, RowVisitor, ScanRange, StateView};
 use eunoe_types::Fault;
+use foldhash::HashMap;
 
 use crate::read_rows;
 
@@ -168,15 +168,17 @@ impl<V: StateView> StateView for CachedView<'_, V> {
         let rows_max = self.cache.rows_max.load(Ordering::Relaxed);
         {
             let mut shard = self.cache.shard(&short);
-            if let Some(entry) = shard.old.remove(&short) {
+            let read =
+                |entry: &Entry| (entry.since <= self.commits).then(|| entry.value.as_deref().map(Vec::from));
+            let mut cached = shard.young.get(&short).and_then(read);
+            if cached.is_none()
+                && let Some(entry) = shard.old.remove(&short)
+            {
+                cached = read(&entry);
                 shard.insert(short, entry, rows_max);
             }
-            if let Some(entry) = shard
-                .young
-                .get(&short)
-                .filter(|entry| entry.since <= self.commits)
-            {
-                return Ok(entry.value.as_deref().map(Vec::from));
+            if let Some(value) = cached {
+                return Ok(value);
             }
         }
         let value = self.view.get(key)?;

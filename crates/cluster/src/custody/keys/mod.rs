@@ -244,7 +244,7 @@ impl Keys {
 
     /// Returns whether a key is fenced. A sealed node knows of no fence, but decrypts nothing either.
     pub fn is_fenced(&self, kid: &Kid) -> bool {
-        self.keyring.unsealed().is_ok_and(|keys| keys.is_fenced(kid))
+        self.keyring.is_fenced(kid)
     }
 
     /// Returns the kid of a day's retention bucket, creating the key on first use.

@@ -2,11 +2,13 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll, Wake, Waker};
 
 use bytes::Bytes;
 use eunoe_types::{GroupId, NodeId};
 use futures::stream::{self, BoxStream, StreamExt as _};
+use futures::task::AtomicWaker;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
@@ -24,12 +26,28 @@ pub(crate) struct Substream {
     pub(super) group: GroupId,
     to: NodeId,
     input: BoxStream<'static, Request>,
+    sleep: Arc<Sleep>,
     pacer: Pacer,
     followers: Followers,
     in_flight: Arc<InFlight>,
     /// The sizes of the unanswered requests.
     unanswered: VecDeque<usize>,
     responses: mpsc::UnboundedSender<Response>,
+}
+
+/// Whether an input has been silent since it was last polled. A link wakes for any of its groups, and polling openraft's
+/// stream is expensive.
+#[derive(Default)]
+struct Sleep {
+    is_asleep: AtomicBool,
+    link: AtomicWaker,
+}
+
+impl Wake for Sleep {
+    fn wake(self: Arc<Self>) {
+        self.is_asleep.store(false, Ordering::SeqCst);
+        self.link.wake();
+    }
 }
 
 /// The receiving end of a substream's responses. Dropping it makes the link drop the substream, which openraft waits for.
@@ -69,6 +87,7 @@ impl Substream {
             group,
             to: link.target.id,
             input,
+            sleep: Arc::default(),
             pacer: Pacer::new(group),
             followers,
             in_flight,
@@ -84,9 +103,13 @@ impl Substream {
     /// Takes the requests that openraft has ready. Returns whether there were any.
     pub(super) fn pull(&mut self, context: &mut Context<'_>) -> bool {
         let mut has_grown = false;
-        while self.pacer.can_grow()
-            && let Poll::Ready(next) = self.input.poll_next_unpin(context)
-        {
+        self.sleep.link.register(context.waker());
+        while self.pacer.can_grow() && !self.sleep.is_asleep.swap(true, Ordering::SeqCst) {
+            let waker = Waker::from(Arc::clone(&self.sleep));
+            let Poll::Ready(next) = self.input.poll_next_unpin(&mut Context::from_waker(&waker)) else {
+                break;
+            };
+            self.sleep.is_asleep.store(false, Ordering::SeqCst);
             self.pacer.push(next, Instant::now());
             has_grown = true;
         }
