@@ -1,8 +1,10 @@
 //! Decides what one watch of entries reports of a changed conversation.
 
 use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
 
 use eunoe_chat::call::caller::Reader;
+use eunoe_chat::ledger::buffer::Visit;
 use eunoe_chat::ledger::capture::Reading;
 use eunoe_chat::storage::reach::Reach;
 use eunoe_cluster::api_error::ApiResult;
@@ -80,6 +82,8 @@ pub(crate) struct Reporter {
     reader_keys: ReaderKeys,
     /// The control group's last entry before they were read.
     resolved_at: Option<u64>,
+    /// That of the last update in the current response.
+    last_visit: Option<Arc<Visit>>,
 }
 
 /// The keys of an agent and of those linked to them.
@@ -98,6 +102,7 @@ impl Reporter {
             sent: BTreeMap::new(),
             reader_keys: ReaderKeys::default(),
             resolved_at: None,
+            last_visit: None,
         }
     }
 
@@ -114,6 +119,7 @@ impl Reporter {
         desk: &DeskService,
         inbox: &Inbox,
     ) -> ApiResult<Option<Vec<Kid>>> {
+        self.last_visit = None;
         let tenant = desk.context.known_tenant(&inbox.tenant_id).await?;
         let name = match &inbox.reader {
             Reader::Participant(name) | Reader::Visitor(name) => name,
@@ -171,7 +177,7 @@ impl Reporter {
             one_more = (newest.seq.0 == sent.head.0 + 1).then_some(OneMore { sent, newest });
         }
         if let Some(one_more) = one_more.filter(|_| self.wants_updates)
-            && let Some(update) = update(desk, inbox, id, one_more).await?
+            && let Some(update) = update(desk, inbox, id, one_more, &mut self.last_visit).await?
         {
             let sent = Sent {
                 head: update.head,
@@ -247,6 +253,7 @@ async fn update(
     inbox: &Inbox,
     id: ConversationId,
     one_more: OneMore<'_>,
+    last_visit: &mut Option<Arc<Visit>>,
 ) -> ApiResult<Option<InboxUpdate>> {
     let tenant = desk.context.known_tenant(&inbox.tenant_id).await?;
     let Some(cached) = desk.in_use(&tenant, &id).await? else {
@@ -266,11 +273,16 @@ async fn update(
     {
         return Ok(None);
     }
+    *last_visit = match last_visit {
+        Some(last) => Some(last.of_another(&read)),
+        None => {
+            desk.ledger
+                .visit_conversation(&inbox.tenant_id, &inbox.caller, &read)
+                .await?
+        }
+    };
     let access = Access {
-        visit: desk
-            .ledger
-            .visit_conversation(&inbox.tenant_id, &inbox.caller, &read)
-            .await?,
+        visit: last_visit.clone(),
         read,
         reading: Reading::Subscribed,
     };

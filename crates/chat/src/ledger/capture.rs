@@ -29,6 +29,18 @@ pub(super) fn unavailable() -> ApiError {
     ApiError::unavailable("LEDGER_UNAVAILABLE", message)
 }
 
+impl Visit {
+    /// Returns the visit of another conversation, for the same response.
+    pub fn of_another(&self, read: &PermittedRead) -> Arc<Self> {
+        Arc::new(Self {
+            tenant_id: self.tenant_id.clone(),
+            object: Object::Conversation(read.conversation().id),
+            purpose: read.purpose().to_owned(),
+            ..*self
+        })
+    }
+}
+
 impl AccessLedger {
     /// Starts a read. `None` for a tenant without a policy, which has no ledger. If the buffer is full, this
     /// waits, so that no read goes unrecorded.

@@ -32,6 +32,7 @@ impl Machine for DataMachine {
         let mut changed = Changed::default();
         let mut listed = Vec::new();
         let mut own = SplitRow::read(txn)?;
+        let only_appends = operations.iter().all(|it| matches!(it, Operation::Append(_)));
         for operation in &operations {
             if let Some(rejection) = own.as_ref().and_then(|own| own.refuses(operation)) {
                 replies.push(Reply::Rejected(rejection));
@@ -55,7 +56,7 @@ impl Machine for DataMachine {
                     let answer = purge::purge(txn, request, &mut purged)?;
                     purged
                         .into_iter()
-                        .for_each(|id| changed.note(id, Extent::Revised));
+                        .for_each(|id| changed.note(id, Extent::Revised, None));
                     answer
                 }
                 Operation::DeleteErased(request) => deletion::delete(txn, request)?,
@@ -84,7 +85,8 @@ impl Machine for DataMachine {
                 && let Some(conversation) = operation.conversation()
             {
                 hints.note(conversation, operation, reply);
-                changed.note(conversation, Extent::of(operation));
+                let head = last.of(&conversation).filter(|_| only_appends);
+                changed.note(conversation, Extent::of(operation), head);
             }
             replies.push(answer.unwrap_or_else(Reply::Rejected));
         }

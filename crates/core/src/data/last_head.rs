@@ -14,13 +14,16 @@ pub(super) struct LastHead(Option<(ConversationId, HeadRow)>);
 impl LastHead {
     /// Returns a conversation's head, including all appends so far.
     pub(super) fn read(&mut self, txn: &mut Txn<'_>, id: &ConversationId) -> Result<Option<HeadRow>, Fault> {
-        if let Some((last, row)) = &self.0
-            && last == id
-        {
+        if let Some(row) = self.of(id) {
             return Ok(Some(row.clone()));
         }
         self.write(txn);
         head(txn, id)
+    }
+
+    /// Returns the cached head, if it is this conversation's.
+    pub(super) fn of(&self, id: &ConversationId) -> Option<&HeadRow> {
+        self.0.as_ref().filter(|(last, _)| last == id).map(|(_, row)| row)
     }
 
     /// Caches the updated head of the conversation that was read last.

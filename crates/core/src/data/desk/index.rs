@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use eunoe_types::{ConversationId, Fault, Kid};
+use eunoe_types::{ConversationId, Fault, Kid, TimeMs};
 
 use super::journal::{Entry, Journal};
 use super::listing::{IndexRow, Listing};
@@ -49,12 +49,29 @@ impl Extent {
 
 /// The conversations that a command changed.
 #[derive(Default)]
-pub(in crate::data) struct Changed(BTreeMap<ConversationId, Extent>);
+pub(in crate::data) struct Changed(BTreeMap<ConversationId, (Extent, Option<Activity>)>);
+
+/// What the journal needs of a head.
+#[derive(Clone, Copy)]
+struct Activity {
+    time: TimeMs,
+    participants: u32,
+}
+
+impl Activity {
+    fn of(head: &HeadRow) -> Self {
+        Self {
+            time: head.activity(),
+            participants: head.participants,
+        }
+    }
+}
 
 impl Changed {
-    pub(in crate::data) fn note(&mut self, id: ConversationId, extent: Extent) {
-        let known = self.0.entry(id).or_insert(extent);
-        *known = extent.max(*known);
+    /// Pass the conversation's `head` if the command cannot change it without another note.
+    pub(in crate::data) fn note(&mut self, id: ConversationId, extent: Extent, head: Option<&HeadRow>) {
+        let known = self.0.entry(id).or_insert((extent, None));
+        *known = (extent.max(known.0), head.map(Activity::of));
     }
 }
 
@@ -91,10 +108,10 @@ pub(in crate::data) fn update(
     let before = index.changes;
     let mut changes = Vec::with_capacity(changed.0.len());
     let mut journalled: BTreeMap<Kid, Vec<(Entry, Route)>> = BTreeMap::new();
-    for (id, extent) in changed.0 {
+    for (id, (extent, activity)) in changed.0 {
         if extent == Extent::Appended
             && let Some(journal) = &index.journal
-            && let Some((tenant, entry, route)) = journal_entry(txn, journal, id)?
+            && let Some((tenant, entry, route)) = journal_entry(txn, journal, id, activity)?
         {
             journalled.entry(tenant).or_default().push((entry, route));
         } else {
@@ -116,11 +133,14 @@ fn journal_entry(
     txn: &Txn<'_>,
     journal: &Journal,
     id: ConversationId,
+    activity: Option<Activity>,
 ) -> Result<Option<(Kid, Entry, Route)>, Fault> {
-    let head = head(txn, &id)?.ok_or_else(missing)?;
-    let time = head.activity();
+    let Activity { time, participants } = match activity {
+        Some(known) => known,
+        None => Activity::of(&head(txn, &id)?.ok_or_else(missing)?),
+    };
     let listing = Listing::read(txn, &id)?;
-    let listing = listing.filter(|it| it.participants == head.participants && journal.accepts(it, time));
+    let listing = listing.filter(|it| it.participants == participants && journal.accepts(it, time));
     Ok(listing.and_then(|listing| {
         let route = listing.route?;
         let staff = route.staff;
