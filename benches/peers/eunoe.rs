@@ -11,8 +11,7 @@ use eunoe_benches::cluster::{Cluster, reusable_setup};
 use eunoe_benches::live_chat::eunoe::newest;
 use eunoe_benches::measure::Load;
 use eunoe_benches::to_failure;
-
-use eunoe_client::{Client, MessageQuery, MessageStart, input};
+use eunoe_client::{Client, MessageQuery, input};
 use eunoe_harness::cluster::Setup;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use prost::Message as _;

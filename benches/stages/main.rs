@@ -12,10 +12,12 @@ use std::io::Write as _;
 use std::process::Command;
 use std::time::Duration;
 
-use eunoe_benches::cluster::{Cluster, setup};
+use eunoe_benches::cluster::{Cluster, NODES, setup};
 use eunoe_benches::live_chat::eunoe::Population;
 use eunoe_benches::live_chat::subscribers::Subscribers;
 use eunoe_benches::{Failure, setting};
+use eunoe_client::Client;
+use eunoe_client::types::DescribeSubjectRequest;
 use eunoe_harness::cluster::Setup;
 use profile::{Cost, Profile};
 use turns::Turns;
@@ -24,9 +26,8 @@ use valgrind_requests::{callgrind, valgrind};
 /// Their state is many times as large as the simulated cache.
 const CONVERSATIONS: usize = 2_000;
 const RATE: f64 = 3_000.0;
-const WARM_UP: Duration = Duration::from_secs(1);
-/// Each subscriber's first message in an hour costs an entry. The count starts once those are stored.
-const LEDGER_FLUSH: Duration = Duration::from_secs(5);
+const WARM_UP: Duration = Duration::from_secs(2);
+
 const LENGTH: Duration = Duration::from_secs(1);
 const CALLGRIND: &str = "--tool=callgrind --quiet --instr-atstart=no --fair-sched=yes --separate-recs=1 --cache-sim=yes \
     --I1=32768,8,64 --D1=32768,8,64 --LL=2097152,16,64 --compress-strings=no --compress-pos=no";
@@ -146,14 +147,11 @@ fn run_live_chat() -> Result<(), Failure> {
     let mut turns = Turns::start(&cluster.configs())?;
     let chat = turns.run(population.subscribe(&cluster, Subscribers::Feeds))?;
     turns.run(chat.run_alone(RATE, WARM_UP))?;
-    turns.run(async {
-        tokio::time::sleep(LEDGER_FLUSH).await;
-        Ok(())
-    })?;
-    turns.run(chat.run_alone(RATE, LENGTH))?;
-
+    let dpo = turns.run(async { Ok(Client::connect(cluster.context_of("dpo", "bench")).await?) })?;
+    turns.run(store_ledgers(&dpo))?;
     callgrind::start_instrumentation();
     let step = turns.run(chat.run_alone(RATE, LENGTH))?;
+    turns.run(store_ledgers(&dpo))?;
     callgrind::dump_stats();
     callgrind::stop_instrumentation();
 
@@ -167,6 +165,19 @@ fn run_live_chat() -> Result<(), Failure> {
     drop(cluster);
     // Exit handlers would tear down RocksDB under the nodes.
     signal_hook::low_level::exit(0)
+}
+
+/// A node otherwise stores its access ledger every few seconds, which a count would include only by chance. A lookup makes it
+/// do so at once, and the client calls the nodes in turn.
+async fn store_ledgers(dpo: &Client) -> Result<(), Failure> {
+    for _ in 0..NODES {
+        let request = DescribeSubjectRequest {
+            subject: "live/0".to_owned(),
+            ..DescribeSubjectRequest::default()
+        };
+        dpo.describe_subject(request).await?;
+    }
+    Ok(())
 }
 
 #[expect(

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Counts the instructions of each step on the message path, and fails if a step exceeds its limit. Uses the
-# tests' build settings, so that no crate is recompiled.
+# tests' build settings, so that no crate is recompiled. The argument `instructions` or `stages` selects one benchmark.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 scripts/setup.sh
@@ -14,4 +14,8 @@ kept="$EUNOE_CACHE/gungraun-$version"
     CARGO_TARGET_DIR="$kept/build" CARGO_PROFILE_DEV_DEBUG=false \
         cargo install --debug --locked --quiet --root "$kept" --version "$version" gungraun-runner
 rm -rf "$kept/build"
-GUNGRAUN_RUNNER="$kept/bin/gungraun-runner" cargo bench --locked --workspace --profile dev --bench instructions
+[ $# -gt 0 ] || set -- instructions stages
+scripts/build.sh
+for name; do
+    GUNGRAUN_RUNNER="$kept/bin/gungraun-runner" cargo bench --locked --workspace --profile dev --bench "$name"
+done
