@@ -442,6 +442,7 @@ const PURE_MAY_USE: &[&str] = &[
     "base64",
     "bytes",
     "ed25519-dalek",
+    "foldhash",
     "hex",
     "percent-encoding",
     "quick_cache",

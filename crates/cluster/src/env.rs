@@ -32,7 +32,13 @@ pub fn simulate(environment: Option<Rc<dyn Environment>>) {
     SIMULATED.set(environment);
 }
 
-pub(crate) fn simulated() -> Option<Rc<dyn Environment>> {
+/// Returns whether a simulated node does some work again, as after a crash just before it had noted the end. That is so for
+/// half of all random ids.
+pub fn repeats(id: &[u8; 16]) -> bool {
+    id[15] % 2 == 1 && simulated().is_some()
+}
+
+fn simulated() -> Option<Rc<dyn Environment>> {
     SIMULATED.with_borrow(Clone::clone)
 }
 

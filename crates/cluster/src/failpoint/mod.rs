@@ -129,13 +129,6 @@ pub(crate) const fn days_ahead() -> u32 {
     0
 }
 
-/// Returns whether a simulated node does some work again, as after a crash just before it had noted the end. That is so for
-/// half of all random ids.
-#[inline(always)]
-pub fn repeats(id: &[u8; 16]) -> bool {
-    cfg!(feature = "failpoints") && id[15] % 2 == 1 && crate::env::simulated().is_some()
-}
-
 /// Marks a step as reached if `condition` holds. The condition is evaluated only with the feature.
 #[inline(always)]
 pub fn reached_if(step: Failpoint, condition: impl FnOnce() -> bool) {

@@ -10,7 +10,7 @@ use eunoe_chat::storage::journal::Journal;
 use eunoe_chat::storage::reach::{self, PersonKeys, Reach, Standing, Waiting};
 use eunoe_chat::wire::stored_time;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_cluster::failpoint;
+use eunoe_cluster::env;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, DeferralStep, ErasureRow, ErasureState};
 use eunoe_core::record::{Collection, RecordName, RecordWrite};
@@ -207,7 +207,7 @@ impl RightsService {
                 .await?;
             }
             Box::pin(self.reconcile(&tenant_id, tenant, kid, work)).await?;
-            if failpoint::repeats(&kid.0) {
+            if env::repeats(&kid.0) {
                 Box::pin(self.reconcile(&tenant_id, tenant, kid, work)).await?;
             }
             // Another cancellation may have replaced the work meanwhile.
