@@ -37,7 +37,7 @@ struct Stage {
     name: &'static str,
     /// The functions whose names contain one of these belong to it, with all that they call.
     functions: &'static [&'static str],
-    /// Thousands of instructions for each message. Lower it when you make the stage cheaper.
+    /// Thousands of instructions for each message. It is about a tenth above the count, which varies a little.
     limit: u32,
 }
 
@@ -50,10 +50,10 @@ const fn stage(name: &'static str, limit: u32, functions: &'static [&'static str
 }
 
 const STAGES: [Stage; 10] = [
-    stage("`apply`", 1_000, &["StateMachine>::apply_batch"]),
+    stage("`apply`", 230, &["StateMachine>::apply_batch"]),
     stage(
         "Inbox watches",
-        1_000,
+        135,
         &[
             "Watch>::next",
             "follower::run",
@@ -63,12 +63,12 @@ const STAGES: [Stage; 10] = [
     ),
     stage(
         "Feeds",
-        1_000,
+        75,
         &["tail::feed::Feed>::spawn", "TailConversationsResponse as"],
     ),
     stage(
         "Appends",
-        1_000,
+        60,
         &[
             "ChatService>::encrypt_message",
             "ChatService>::submit",
@@ -78,18 +78,18 @@ const STAGES: [Stage; 10] = [
     ),
     stage(
         "New people",
-        1_000,
+        44,
         &["RightsService>::start_conversation", "keys::creator::run"],
     ),
     stage(
         "Pages",
-        1_000,
+        20,
         &["ChatService>::messages", "ListMessagesResponse as"],
     ),
-    stage("Access ledger's writes", 1_000, &["AccessLedger>::flush_over"]),
+    stage("Access ledger's writes", 8, &["AccessLedger>::flush_over"]),
     stage(
         "Raft and its log",
-        1_000,
+        100,
         &[
             "<openraft::",
             "eunoe_raft::network::",
@@ -99,8 +99,8 @@ const STAGES: [Stage; 10] = [
             "segment::writer::",
         ],
     ),
-    stage("The scrub", 1_000, &["Pass>::step"]),
-    stage("gRPC, TLS and the rest", 1_000, &[]),
+    stage("The scrub", 20, &["Pass>::step"]),
+    stage("gRPC, TLS and the rest", 106, &[]),
 ];
 
 fn main() -> Result<(), Failure> {
@@ -148,10 +148,10 @@ fn run_live_chat() -> Result<(), Failure> {
     let chat = turns.run(population.subscribe(&cluster, Subscribers::Feeds))?;
     turns.run(chat.run_alone(RATE, WARM_UP))?;
     let dpo = turns.run(async { Ok(Client::connect(cluster.context_of("dpo", "bench")).await?) })?;
-    turns.run(store_ledgers(&dpo))?;
+    turns.run(store_ledgers(&dpo, "live/0"))?;
     callgrind::start_instrumentation();
     let step = turns.run(chat.run_alone(RATE, LENGTH))?;
-    turns.run(store_ledgers(&dpo))?;
+    turns.run(store_ledgers(&dpo, "live/1"))?;
     callgrind::dump_stats();
     callgrind::stop_instrumentation();
 
@@ -167,12 +167,12 @@ fn run_live_chat() -> Result<(), Failure> {
     signal_hook::low_level::exit(0)
 }
 
-/// A node otherwise stores its access ledger every few seconds, which a count would include only by chance. A lookup makes it
-/// do so at once, and the client calls the nodes in turn.
-async fn store_ledgers(dpo: &Client) -> Result<(), Failure> {
+/// A node otherwise stores its access ledger every few seconds, which a count would include only by chance. The first lookup
+/// of a person makes it do so at once, and the client calls the nodes in turn.
+async fn store_ledgers(dpo: &Client, subject: &str) -> Result<(), Failure> {
     for _ in 0..NODES {
         let request = DescribeSubjectRequest {
-            subject: "live/0".to_owned(),
+            subject: subject.to_owned(),
             ..DescribeSubjectRequest::default()
         };
         dpo.describe_subject(request).await?;
