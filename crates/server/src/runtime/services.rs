@@ -152,7 +152,7 @@ pub(super) async fn clients(
     joined?;
     shared.spawn(load::sample(Arc::clone(shared), Arc::clone(log)));
     let services = core.services(stop.clone())?;
-    ledger_run::close_earlier(shared, &services.ledger, &stop);
+    ledger_run::close_earlier(shared, &services.ledger, stop);
     let trail = Trail::open(shared, Arc::clone(&services.gate)).await?;
     // Before the first client is served, so that a short run with another issuer leaves a trace too.
     trail.record_trust(&network.trusted).await?;
